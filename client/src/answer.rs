@@ -3,12 +3,10 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use beam_wire::env::Env;
-use beam_wire::message::api::{ApiGraph, ApiQuery, ApiRead, QueryReply, Shape};
-use beam_wire::message::options::ApiQueryWith;
-use beam_wire::message::scope::ApiQueryScoped;
-use beam_wire::quic::Caller;
+use beam_wire::message::api::{QueryReply, Shape};
+use beam_wire::quic::untyped::Replies;
 use beam_wire::term::Term;
-use beam_wire::{CallError, Code, Name, Version};
+use beam_wire::{CallError, Code, Name, Version, codec};
 use futures::stream::{self, Stream};
 use std::collections::{BTreeSet, VecDeque};
 use tokio::time::Instant;
@@ -30,27 +28,6 @@ pub struct Answer {
     summary: Option<Summary>,
     /// Keeps the connections open, and the request known.
     _client: Option<Client>,
-}
-
-/// The replies of the calls that run queries.
-pub(crate) enum Replies {
-    Query(Caller<ApiQuery>),
-    Read(Caller<ApiRead>),
-    Scoped(Caller<ApiQueryScoped>),
-    With(Caller<ApiQueryWith>),
-    Graph(Caller<ApiGraph>),
-}
-
-impl Replies {
-    async fn next(&mut self) -> Result<Option<QueryReply>, CallError> {
-        match self {
-            Replies::Query(replies) => replies.next().await,
-            Replies::Scoped(replies) => replies.next().await,
-            Replies::With(replies) => replies.next().await,
-            Replies::Graph(replies) => replies.next().await,
-            Replies::Read(replies) => replies.next().await,
-        }
-    }
 }
 
 /// The read set of a query: hashes of access paths, precise ones and wider ones.
@@ -99,7 +76,7 @@ impl Answer {
         deadline: Instant,
     ) -> Result<Answer, CallError> {
         let no_head = || CallError::elsewhere(Code::Internal, "the result has no head");
-        let Some(QueryReply::Head { version, shape }) = replies.next().await? else { return Err(no_head()) };
+        let Some(QueryReply::Head { version, shape }) = next_reply(&mut replies).await? else { return Err(no_head()) };
         let (ready, reads, summary) = (VecDeque::new(), Reads::default(), None);
         let mut answer = Answer { node, version, shape, replies, env, deadline, ready, reads, summary, _client: None };
         answer.fill().await?;
@@ -218,7 +195,7 @@ impl Answer {
 
     /// Receives one reply.
     async fn fill(&mut self) -> Result<(), CallError> {
-        match self.replies.next().await? {
+        match next_reply(&mut self.replies).await? {
             Some(QueryReply::Rows(rows)) => self.ready.extend(rows),
             Some(QueryReply::Triples(triples)) => self.ready.extend(triples.into_iter().map(|t| t.map(Some).into())),
             Some(QueryReply::Summary { facts_fetched, requests, hedges }) => {
@@ -246,6 +223,10 @@ impl QueryResult {
             Shape::Solutions { .. } | Shape::Graph => None,
         }
     }
+}
+
+async fn next_reply(replies: &mut Replies) -> Result<Option<QueryReply>, CallError> {
+    Ok(replies.receive().await?.map(|reply| codec::decode(&reply)).transpose()?)
 }
 
 fn triple(row: Row) -> Option<[Term; 3]> {

@@ -3,7 +3,7 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use beam_wire::Version;
-use beam_wire::message::backup::{ApiBackups, BackupStatus};
+use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::ownership::{ApiBackupDetails, BackupDetails};
 
 impl Client {
@@ -21,7 +21,7 @@ impl Client {
     /// [`beam_wire::Code::Unsupported`] if the cluster owns no continuous backup, and [`beam_wire::Code::Deadline`] if none has the
     /// version within the timeout. The version stays committed in both cases. Otherwise as [`Client::api_load`].
     pub async fn archived(&self, version: Version) -> Result<(), ClientError> {
-        self.ask_any(&ApiBackups { archived: Some(version) }).await.map(drop)
+        self.ask_any(&ApiBackupDetails { archived: Some(version) }).await.map(drop)
     }
 
     /// The continuous backups, by URL; none if the api nodes are of a release without them.
@@ -29,10 +29,7 @@ impl Client {
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn backups(&self) -> Result<Vec<BackupStatus>, ClientError> {
-        match self.ask_any(&ApiBackups { archived: None }).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-            known => Ok(known?.backups),
-        }
+        Ok(self.backup_details().await?.into_iter().map(|details| details.status).collect())
     }
 
     /// As [`Client::backups`], with whether the cluster owns each backup, and with what its writer is doing.
@@ -40,8 +37,8 @@ impl Client {
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn backup_details(&self) -> Result<Vec<BackupDetails>, ClientError> {
-        match self.ask_any(&ApiBackupDetails).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(self.backups().await?.into_iter().map(Into::into).collect()),
+        match self.ask_any(&ApiBackupDetails { archived: None }).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
             known => Ok(known?.backups),
         }
     }

@@ -91,28 +91,30 @@ impl Client {
     }
 
     /// The command of a transaction. If it does not fit into one log entry, its facts are sent first.
-    pub(crate) async fn command_of(&self, transact: Transact) -> Result<Bytes, ClientError> {
-        // Most transactions are small, and need no copy.
-        let bytes: usize = transact.terms.iter().map(Builder::bytes_of_term).sum();
-        let whole =
-            (bytes + (transact.deletes.len() + transact.inserts.len()) * 13 > BODY_BYTES_MAX).then(|| transact.clone());
-        match (transact.into_body(), whole) {
-            (Ok(body), _) => Ok(body),
-            (Err(error), Some(whole)) if error.can_be_split() => {
-                let ids = whole.term_ids();
-                let terms: HashMap<TermId, &Term> = ids.iter().copied().zip(&whole.terms).collect();
-                let mut parts = Parts::new(self, whole.id);
-                for (facts, insert) in [(&whole.deletes, false), (&whole.inserts, true)] {
-                    for fact in facts {
-                        parts.builder.add(insert, &fact.fact(&ids), |id| terms.get(id).copied());
-                        parts.send_if_full().await?;
+    pub(crate) fn command_of(&self, transact: Transact) -> BoxFuture<'_, Result<Bytes, ClientError>> {
+        Box::pin(async move {
+            // Most transactions are small, and need no copy.
+            let bytes: usize = transact.terms.iter().map(Builder::bytes_of_term).sum();
+            let whole = (bytes + (transact.deletes.len() + transact.inserts.len()) * 13 > BODY_BYTES_MAX)
+                .then(|| transact.clone());
+            match (transact.into_body(), whole) {
+                (Ok(body), _) => Ok(body),
+                (Err(error), Some(whole)) if error.can_be_split() => {
+                    let ids = whole.term_ids();
+                    let terms: HashMap<TermId, &Term> = ids.iter().copied().zip(&whole.terms).collect();
+                    let mut parts = Parts::new(self, whole.id);
+                    for (facts, insert) in [(&whole.deletes, false), (&whole.inserts, true)] {
+                        for fact in facts {
+                            parts.builder.add(insert, &fact.fact(&ids), |id| terms.get(id).copied());
+                            parts.send_if_full().await?;
+                        }
                     }
+                    let own = Transact { terms: Vec::new(), deletes: Vec::new(), inserts: Vec::new(), ..whole };
+                    Ok(Command::Bulk(Bulk { transact: own, clears: Vec::new(), parts: parts.finish().await? }).encode())
                 }
-                let own = Transact { terms: Vec::new(), deletes: Vec::new(), inserts: Vec::new(), ..whole };
-                Ok(Command::Bulk(Bulk { transact: own, clears: Vec::new(), parts: parts.finish().await? }).encode())
+                (Err(error), _) => Err(error.into()),
             }
-            (Err(error), _) => Err(error.into()),
-        }
+        })
     }
 }
 
@@ -184,25 +186,31 @@ impl BulkTransaction {
         self.commit_with(self.client.within(timeout), Some(condition)).await
     }
 
-    async fn commit_with(&mut self, client: Client, condition: Option<&Condition>) -> Result<Version, ClientError> {
-        let read = condition.map_or(self.at, |condition| condition.since);
-        let (own, parts) = match &self.small {
-            Some(small) => (small.clone(), Vec::new()),
-            None => (self.shapes.clone(), self.parts.finish().await?),
-        };
-        let transact = Condition::transact(condition, own, self.id, read, Vec::new());
-        let command = match parts.is_empty() && self.clears.is_empty() {
-            true => Command::Transact(transact),
-            false => Command::Bulk(Bulk { transact, clears: self.clears.clone(), parts }),
-        };
-        let client = client.for_one_call();
-        match client.append(self.id, command.encode(), true).await {
-            // The recovery may have kept an earlier request of this call.
-            Err(error @ ClientError::EpochChanged { .. }) => {
-                client.committed_before_recovery(self.id, Some(read.epoch), &error).await?.1.ok_or(error)
+    fn commit_with<'a>(
+        &'a mut self,
+        client: Client,
+        condition: Option<&'a Condition>,
+    ) -> BoxFuture<'a, Result<Version, ClientError>> {
+        Box::pin(async move {
+            let read = condition.map_or(self.at, |condition| condition.since);
+            let (own, parts) = match &self.small {
+                Some(small) => (small.clone(), Vec::new()),
+                None => (self.shapes.clone(), self.parts.finish().await?),
+            };
+            let transact = Condition::transact(condition, own, self.id, read, Vec::new());
+            let command = match parts.is_empty() && self.clears.is_empty() {
+                true => Command::Transact(transact),
+                false => Command::Bulk(Bulk { transact, clears: self.clears.clone(), parts }),
+            };
+            let client = client.for_one_call();
+            match client.append(self.id, command.encode(), true).await {
+                // The recovery may have kept an earlier request of this call.
+                Err(error @ ClientError::EpochChanged { .. }) => {
+                    client.committed_before_recovery(self.id, Some(read.epoch), &error).await?.1.ok_or(error)
+                }
+                appended => Ok(appended?.version),
             }
-            appended => Ok(appended?.version),
-        }
+        })
     }
 
     async fn add(&mut self, is_insert: bool, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {

@@ -6,14 +6,11 @@
 use crate::client::Client;
 use crate::copies::Copies;
 use crate::error::ClientError;
-use crate::reach::Changes;
 use crate::statement::Statement;
 use beam_wire::command::{AccessPath, Builder};
-use beam_wire::message::Kind;
 use beam_wire::message::api::Effect;
 use beam_wire::message::condition::{ApiVersion, Condition, Receipt};
 use beam_wire::message::log::Place;
-use beam_wire::message::options::ApiUpdateWith;
 use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term, TransactionId, Version};
 
@@ -27,10 +24,7 @@ impl Client {
     /// As [`Client::query`].
     pub async fn version_of(&self, position: Position) -> Result<Place, ClientError> {
         let client = self.for_one_call();
-        let asking = client.anywhere(Kind::ApiVersion, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move { peer.ask(&ApiVersion { position }, deadline).await })
-        });
-        let place = match asking.await {
+        let place = match client.ask_any(&ApiVersion { position }).await {
             Err(ClientError::NodeTooOld { .. }) => {
                 Place::of(Box::pin(client.query("ASK {}", position)).await?.version())
             }
@@ -53,10 +47,10 @@ impl Client {
         condition: &Condition,
         counted: bool,
     ) -> Result<(Version, Option<Effect>), ClientError> {
-        let request =
-            ApiUpdateWith { condition: Some(condition.clone()), ..self.as_update(statement, id, None, counted) };
+        let mut request = self.as_update(statement, id, None, counted);
+        request.options.condition = Some(condition.clone());
         let reads_everything = condition.reads.contains(&AccessPath::Everything.hash());
-        match self.for_one_call().send_update(Kind::ApiUpdateWith, &request, &Copies::default()).await {
+        match self.for_one_call().send_update(&request, &Copies::default()).await {
             Ok(updated) => {
                 self.observe(updated.outcome.version);
                 Ok((updated.outcome.version, updated.effect))

@@ -106,13 +106,6 @@ impl Client {
         Ok(Difference { node, replies: Some(replies), ready: first.changes.into_iter(), _client: self.clone() })
     }
 
-    pub(crate) async fn ask_any<C: Call>(&self, request: &C) -> Result<C::Reply, ClientError> {
-        self.anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move { peer.ask(request, deadline).await })
-        })
-        .await
-    }
-
     /// Begins a call with many replies at the first api node that sends one. Returns that node, the call and the reply.
     pub(crate) async fn open_stream<C: Call>(
         &self,

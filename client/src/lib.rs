@@ -87,6 +87,7 @@ mod shapes;
 mod statement;
 mod transaction;
 mod watch;
+pub mod wire;
 mod write;
 
 pub use answer::{Answer, QueryResult, Row, Summary};
@@ -110,7 +111,6 @@ pub use watch::{ChangeSet, Watch};
 #[allow(deprecated, reason = "released programs use the old names")]
 pub use self::{answer::Everything, load::Loaded, watch::Changed};
 
-pub use beam_wire as wire;
 pub use beam_wire::command::{Builder, TooLarge, Writer};
 pub use beam_wire::ids::{Epoch, LogIndex, Position, TransactionId, Version};
 pub use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply};

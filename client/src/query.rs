@@ -1,21 +1,21 @@
 //! Queries, and the status of the cluster.
 
-use crate::answer::{Answer, QueryResult, Replies};
+use crate::answer::{Answer, QueryResult};
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::exposure::End;
 use crate::reach::Changes;
 use crate::statement::Statement;
-use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, ApiStatusReply};
+use beam_wire::message::Kind;
+use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiStatus, ApiStatusReply};
 use beam_wire::message::config::{ConfigReport, NodeConfig};
 use beam_wire::message::contain::{ApiQuarantine, Suspect};
 use beam_wire::message::health::{ApiHealth, ApiHealthReply};
 use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
-use beam_wire::message::options::ApiExplainWith;
-use beam_wire::message::query::{ApiExplain, QueryPlan};
-use beam_wire::message::scope::ApiQueryScoped;
-use beam_wire::message::{Call, Kind};
-use beam_wire::quic::{CallOptions, Caller, Peer};
+use beam_wire::message::query::QueryPlan;
+use beam_wire::message::request::{ApiEvaluate, ApiPlan};
+use beam_wire::message::tagged::Encoded;
+use beam_wire::quic::Peer;
 use beam_wire::{Code, Name, Position, Term};
 use futures::future::BoxFuture;
 
@@ -51,21 +51,7 @@ impl Client {
     /// As [`Client::query`]; [`ClientError::NodeTooOld`] if it has a scope or reads the union, and no api node supports that.
     pub async fn query_statement(&self, statement: &Statement, position: Position) -> Result<Answer, ClientError> {
         let client = self.for_text(&statement.sparql)?.for_one_call();
-        if statement.has_options() || statement.needs_union() {
-            match Box::pin(client.answer(&statement.as_query(position), position, Replies::With)).await {
-                Err(ClientError::NodeTooOld { .. }) if !statement.needs_union() => {}
-                answer => return answer,
-            }
-        }
-        let query = ApiQuery { sparql: statement.sparql.clone(), base_iri: statement.base_iri.clone(), position };
-        match statement.is_scoped() {
-            true => {
-                client
-                    .answer(&ApiQueryScoped { query, scope: statement.scope.clone() }, position, Replies::Scoped)
-                    .await
-            }
-            false => client.answer(&query, position, Replies::Query).await,
-        }
+        client.answer(Encoded::of(&statement.as_query(position)), position).await
     }
 
     /// All triples of a graph, as a CONSTRUCT returns them, but of any number; none is the default graph. The timeout is for all of
@@ -74,28 +60,24 @@ impl Client {
     /// # Errors
     /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
     pub async fn graph(&self, graph: Option<&Term>, position: Position) -> Result<Answer, ClientError> {
-        self.answer(&ApiGraph { graph: graph.cloned(), position }, position, Replies::Graph).await
+        self.answer(Encoded::of(&ApiGraph { graph: graph.cloned(), position }), position).await
     }
 
-    pub(crate) async fn answer<C: Call>(
-        &self,
-        request: &C,
-        position: Position,
-        replies: fn(Caller<C>) -> Replies,
-    ) -> Result<Answer, ClientError> {
-        let client = self.for_one_request();
-        let answer = client
-            .anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
-                let env = self.env().clone();
+    /// Sends a request whose replies are those of a query.
+    pub(crate) fn answer(&self, request: Encoded, position: Position) -> BoxFuture<'_, Result<Answer, ClientError>> {
+        Box::pin(async move {
+            let client = self.for_one_request();
+            let answering = client.anywhere(request.kind, Changes::Nothing, |peer, deadline| {
+                let request = request.clone();
                 Box::pin(async move {
-                    let replies =
-                        Box::new(replies(peer.call(request, CallOptions { deadline: Some(deadline) }).await?));
-                    Answer::begin(peer.info().hello.name.clone(), env, replies, deadline).await
+                    let replies = Box::new(peer.call_encoded(request, deadline).await?);
+                    Answer::begin(peer.info().hello.name.clone(), self.env().clone(), replies, deadline).await
                 })
-            })
-            .await?;
-        self.observe_read(position, answer.version());
-        Ok(answer.of(&client))
+            });
+            let answer = answering.await?;
+            self.observe_read(position, answer.version());
+            Ok(answer.of(&client))
+        })
     }
 
     /// As [`Client::query`], and returns the whole result: for results that fit into memory.
@@ -158,23 +140,8 @@ impl Client {
         analyze: bool,
     ) -> Result<QueryPlan, ClientError> {
         let client = self.for_text(&statement.sparql)?.for_one_call();
-        let request = ApiExplainWith { query: statement.as_query(position), analyze };
-        let needs_new_call = statement.is_scoped() || statement.needs_union();
-        if needs_new_call || statement.has_options() {
-            match client.plan(&request).await {
-                Err(ClientError::NodeTooOld { .. }) if !needs_new_call => {}
-                plan => return plan,
-            }
-        }
-        client.plan(&ApiExplain { query: request.query.query, analyze }).await
-    }
-
-    async fn plan<C: Call<Reply = QueryPlan>>(&self, request: &C) -> Result<QueryPlan, ClientError> {
-        self.for_one_request()
-            .anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
-                Box::pin(async move { peer.ask(request, deadline).await })
-            })
-            .await
+        let ApiEvaluate { body, position, options } = statement.as_query(position);
+        client.for_one_request().ask_any(&ApiPlan { body, position, analyze, options }).await
     }
 
     /// The status of all nodes, as the answering api node sees it.
@@ -182,10 +149,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn status(&self) -> Result<ApiStatusReply, ClientError> {
-        self.anywhere(Kind::ApiStatus, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move { peer.ask(&ApiStatus, deadline).await })
-        })
-        .await
+        self.ask_any(&ApiStatus).await
     }
 
     /// Which nodes do not follow the log, and what nodes report to be wrong with them. It takes up to four seconds if some do not.
@@ -193,10 +157,7 @@ impl Client {
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn health(&self) -> Result<ApiHealthReply, ClientError> {
-        self.anywhere(Kind::ApiHealth, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move { peer.ask(&ApiHealth, deadline).await })
-        })
-        .await
+        self.ask_any(&ApiHealth).await
     }
 
     /// The queries that the cluster refuses, because nodes have ended or hung twice while they ran them. Only an admin gets their
@@ -205,10 +166,7 @@ impl Client {
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn quarantined(&self) -> Result<Vec<Suspect>, ClientError> {
-        self.anywhere(Kind::ApiQuarantine, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move { Ok(peer.ask(&ApiQuarantine, deadline).await?.suspects) })
-        })
-        .await
+        Ok(self.ask_any(&ApiQuarantine).await?.suspects)
     }
 
     /// The metrics of all nodes. It takes up to a second if one of them does not respond.
@@ -216,10 +174,7 @@ impl Client {
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn metrics(&self) -> Result<ApiMetricsReply, ClientError> {
-        self.anywhere(Kind::ApiMetrics, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move { peer.ask(&ApiMetrics, deadline).await })
-        })
-        .await
+        self.ask_any(&ApiMetrics).await
     }
 
     /// What each node knows of its topology file and of certificates. Nodes that do not respond are missing, and so are

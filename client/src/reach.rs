@@ -14,14 +14,16 @@ use crate::pace::{Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::failure::Panics;
-use beam_wire::message::Kind;
 use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
+use beam_wire::message::tagged::Encoded;
+use beam_wire::message::{Call, Kind};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::{Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
 use beam_wire::shacl::Violation;
-use beam_wire::{CallError, Code, Name, Role, TransactionId};
-use futures::future::{BoxFuture, FutureExt};
+use beam_wire::{CallError, Code, Name, Role, TransactionId, codec};
+use futures::future::{BoxFuture, FutureExt, TryFutureExt};
+use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -56,12 +58,15 @@ pub(crate) enum Changes {
     Planned(TransactionId),
 }
 
+type AnyAnswer = Box<dyn Any + Send>;
+type AnyCall<'c, 'a> = &'c (dyn Fn(Peer, Instant) -> BoxFuture<'a, Result<AnyAnswer, CallError>> + Send + Sync);
+
 /// The result of an attempt.
-struct Attempt<T> {
+struct Attempt {
     node: Name,
     /// Whether the request was sent. False if there was no connection.
     sent: bool,
-    outcome: Result<T, CallError>,
+    outcome: Result<AnyAnswer, CallError>,
     took: Duration,
 }
 
@@ -90,13 +95,38 @@ enum Informs {
 }
 
 impl Client {
+    /// Makes a call that changes nothing and has one reply.
+    pub(crate) async fn ask_any<C: Call>(&self, request: &C) -> Result<C::Reply, ClientError> {
+        let request = &Encoded::of(request);
+        self.anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
+            Box::pin(async move { Ok(codec::decode(&peer.ask_encoded(request.clone(), deadline).await?)?) })
+        })
+        .await
+    }
+
     /// Sends a call to one api node after another, until one answers or returns an error that is valid for all.
-    pub(crate) async fn anywhere<'a, T: Send + 'a>(
+    pub(crate) async fn anywhere<'a, T: Send + 'static>(
         &'a self,
         kind: Kind,
         changes: Changes,
         call: impl Fn(Peer, Instant) -> BoxFuture<'a, Result<T, CallError>> + Send + Sync,
     ) -> Result<T, ClientError> {
+        let untyped = |peer, deadline| call(peer, deadline).map_ok(|answer| Box::new(answer) as AnyAnswer).boxed();
+        let answer = self.anywhere_untyped(kind, changes, &untyped).await?;
+        Ok(*answer.downcast().expect("the answer has the type of its call"))
+    }
+
+    /// The answer and the future are boxed, so that the loop is compiled once for all calls and all crates.
+    fn anywhere_untyped<'c>(
+        &'c self,
+        kind: Kind,
+        changes: Changes,
+        call: AnyCall<'c, '_>,
+    ) -> BoxFuture<'c, Result<AnyAnswer, ClientError>> {
+        Box::pin(self.try_nodes(kind, changes, call))
+    }
+
+    async fn try_nodes(&self, kind: Kind, changes: Changes, call: AnyCall<'_, '_>) -> Result<AnyAnswer, ClientError> {
         let Inner { env, nodes: known, pace, .. } = self.inner();
         let deadline = if is_planted(Bug::DeadlineIgnored) { self.deadline() + DIAL_TIMEOUT } else { self.deadline() };
         let mut failures = Failures::none(changes);
@@ -132,7 +162,7 @@ impl Client {
                             wake = env.now() + delay;
                             connect_at = Some(env.now() + delay / 2);
                             asked.push_back(address.node.clone());
-                            running.push(Box::pin(self.attempt(address, deadline, &evaluating, &call)));
+                            running.push(Box::pin(self.attempt(address, deadline, &evaluating, call)));
                         }
                         Err(later) => {
                             nodes.push_front(address);
@@ -208,8 +238,8 @@ impl Client {
                 Retry::Never if error.code == Code::Deadline && self.request().is_some() => {
                     return Err(self.refused(&failures, running.is_empty(), node, self.time_limit(changes)));
                 }
-                // Another copy is validated at another version, and may pass. No further one is sent while its answer is awaited.
-                Retry::Never if !running.is_empty() && Violation::of(&error).is_some() => {
+                // No further copy is sent while the answers to the others are awaited.
+                _ if !running.is_empty() && may_pass_elsewhere(&error) => {
                     (wake, connect_at) = (deadline, None);
                     failures.add(sent, false, node, error);
                     continue;
@@ -285,13 +315,13 @@ impl Client {
         lock(nodes).order(kind, all, &options.datacenters, env.now(), &mut random)
     }
 
-    async fn attempt<'a, T>(
+    async fn attempt(
         &self,
         address: NodeAddress,
         deadline: Instant,
         evaluating: &Mutex<Option<Name>>,
-        call: &(impl Fn(Peer, Instant) -> BoxFuture<'a, Result<T, CallError>> + Send + Sync),
-    ) -> Attempt<T> {
+        call: AnyCall<'_, '_>,
+    ) -> Attempt {
         let env = &self.inner().env;
         let began = env.now();
         let node = address.node.clone();
@@ -412,6 +442,12 @@ fn take_ended<F: Future + Unpin>(running: &mut Vec<F>, cx: &mut Context<'_>) -> 
 /// Whether another attempt would only panic again, or has no time left.
 fn ends_all_attempts(error: &CallError) -> bool {
     error.is_repeated_panic() || (error.code == Code::Deadline && error.is_unwritten())
+}
+
+/// Whether another copy of a refused write may still commit, because it is validated or planned at another version.
+fn may_pass_elsewhere(error: &CallError) -> bool {
+    let has_run_out_of_attempts = error.code == Code::Conflict && error.is_retryable();
+    has_run_out_of_attempts || Violation::of(error).is_some()
 }
 
 /// Whether an error shows that no attempt of the call can have changed data.

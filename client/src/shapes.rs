@@ -1,10 +1,11 @@
-//! Validation with SHACL, and the check of the axioms. Both travel as queries.
+//! Validation with SHACL, and the check of the axioms.
 
 use crate::{Client, ClientError, Statement};
 use beam_wire::message::options::Purpose;
-use beam_wire::own::own_statement;
+use beam_wire::message::request::Validation;
+use beam_wire::released::{axioms_text, validation_text};
 use beam_wire::shacl::ValidationReport;
-use beam_wire::{Position, Term, TermId};
+use beam_wire::{Position, SetHash, Term};
 
 impl Statement {
     /// A query whose triples are the SHACL report on a graph, or on all graphs together. [`crate::DEFAULT_GRAPH`] names the default graph.
@@ -12,18 +13,19 @@ impl Statement {
     /// # Errors
     /// [`ClientError::Term`] if a term is not valid RDF.
     pub fn validation(shapes: &[[Term; 3]], graph: Option<&str>) -> Result<Statement, ClientError> {
-        let graph = graph.map(|iri| Term::Iri(iri.into()));
-        shapes.iter().flatten().chain(&graph).try_for_each(Term::check)?;
-        let template = String::from_iter(shapes.iter().map(|triple| triple_text(triple) + " .\n"));
-        let from = graph.map(|graph| format!("FROM {}", text(&graph))).unwrap_or_default();
-        let mut statement = Statement::new(format!("CONSTRUCT {{\n{template}}} {from} WHERE {{}}"));
+        let name = graph.map(|iri| Term::Iri(iri.into()));
+        shapes.iter().flatten().chain(&name).try_for_each(Term::check)?;
+
+        let mut statement = Statement::new(validation_text(shapes, graph));
+        let validation = Validation::new(shapes, graph.map(String::from));
+        statement.validation = Some((validation, SetHash::of(statement.sparql.as_bytes())));
         statement.options.purpose = Purpose::Validate;
         Ok(statement.union_default_graph(true).infer(false).forbid_federation())
     }
 
     /// A query whose rows are the axioms that inference ignores: `subject`, `axiom`, `about` and `reason`.
     pub fn ignored_axioms() -> Statement {
-        let mut statement = Statement::new(own_statement("ASK { ?s ?p ?o }"));
+        let mut statement = Statement::new(axioms_text());
         statement.options.purpose = Purpose::CheckAxioms;
         statement.union_default_graph(true).infer(true)
     }
@@ -37,29 +39,5 @@ impl Client {
     pub async fn validate(&self, validation: &Statement, position: Position) -> Result<ValidationReport, ClientError> {
         let query = |client: Client| async move { client.query_statement(validation, position).await?.all().await };
         Ok(ValidationReport { triples: self.for_one_call().until_complete(query).await?.triples })
-    }
-}
-
-fn triple_text(triple: &[Term; 3]) -> String {
-    triple.each_ref().map(text).join(" ")
-}
-
-/// A valid term in SPARQL.
-fn text(term: &Term) -> String {
-    let quoted = |text: &str| {
-        format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r"))
-    };
-    match term {
-        Term::Iri(iri) => format!("<{iri}>"),
-        Term::Blank(label) if label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') => {
-            format!("_:{label}")
-        }
-        Term::Blank(_) => format!("_:b{:x}", TermId::of(term).point().0),
-        Term::Literal { lexical, datatype } => format!("{}^^<{datatype}>", quoted(lexical)),
-        Term::LangLiteral { lexical, language, direction } => {
-            let direction = direction.map(|own| format!("--{own:?}").to_lowercase()).unwrap_or_default();
-            format!("{}@{language}{direction}", quoted(lexical))
-        }
-        Term::Triple(triple) => format!("<<( {} )>>", triple_text(triple)),
     }
 }

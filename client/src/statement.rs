@@ -1,14 +1,10 @@
 //! A query or an update with more than its text.
 
-use beam_wire::message::api::{ApiQuery, ApiUpdate};
-use beam_wire::message::options::{ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions};
+use beam_wire::message::options::{Purpose, RequestOptions};
+use beam_wire::message::request::{ApiEvaluate, ApiModify, QueryBody, QueryOptions, UpdateOptions, Validation};
 use beam_wire::message::scope::{Dataset, Scope};
 use beam_wire::own::own_statement;
-use beam_wire::settings::SETTINGS_GRAPH;
-use beam_wire::{Name, Position, TransactionId, Version};
-
-/// The namespace of the names of the union and of the default graph.
-const RESERVED_NAMES: &str = "urn:x-arq:";
+use beam_wire::{Name, Position, SetHash, TransactionId, Version};
 
 /// SPARQL with a base IRI, a dataset, or restrictions: for [`crate::Client::query_statement`] and
 /// [`crate::Client::update_statement`]. Api nodes enforce the restrictions, whatever the text says.
@@ -33,6 +29,8 @@ pub struct Statement {
     pub scope: Scope,
     /// How it is run.
     pub options: RequestOptions,
+    /// The shapes of a validation, with the hash of the text that stands for them.
+    pub(crate) validation: Option<(Validation, SetHash)>,
 }
 
 impl Statement {
@@ -40,7 +38,7 @@ impl Statement {
     pub fn new(sparql: impl Into<String>) -> Statement {
         let sparql = sparql.into();
         let options = RequestOptions { federates: may_call_out(&sparql), ..RequestOptions::default() };
-        Statement { sparql, base_iri: None, scope: Scope::default(), options }
+        Statement { sparql, base_iri: None, scope: Scope::default(), options, validation: None }
     }
 
     /// An ASK that is true if a graph has a stated fact. A named graph exists only then.
@@ -91,38 +89,48 @@ impl Statement {
         self
     }
 
-    pub(crate) fn as_query(&self, position: Position) -> ApiQueryWith {
-        let query = ApiQuery { sparql: self.sparql.clone(), base_iri: self.base_iri.clone(), position };
-        ApiQueryWith { query, scope: self.scope.clone(), options: self.options.clone(), in_transaction: false }
+    pub(crate) fn as_query(&self, position: Position) -> ApiEvaluate {
+        let RequestOptions { union_default_graph, infer, tenant, federates, .. } = self.options.clone();
+        let options = QueryOptions {
+            base_iri: self.base_iri.clone(),
+            scope: self.scope.clone(),
+            union_default_graph,
+            infer,
+            tenant,
+            federates,
+            in_transaction: false,
+        };
+        ApiEvaluate { body: self.body(), position, options }
     }
 
-    pub(crate) fn as_update(&self, id: TransactionId, at_least: Option<Version>, counted: bool) -> ApiUpdateWith {
-        let update = ApiUpdate { sparql: self.sparql.clone(), base_iri: self.base_iri.clone(), id, at_least };
-        ApiUpdateWith { update, counted, scope: self.scope.clone(), options: self.options.clone(), condition: None }
+    fn body(&self) -> QueryBody {
+        match (self.options.purpose, &self.validation) {
+            (Purpose::Answer, _) => QueryBody::Sparql(self.sparql.clone()),
+            (Purpose::CheckAxioms, _) => QueryBody::CheckAxioms,
+            (Purpose::Validate, Some((validation, text))) if *text == SetHash::of(self.sparql.as_bytes()) => {
+                QueryBody::Validate(validation.clone())
+            }
+            // The caller has written or changed the text.
+            (Purpose::Validate, _) => QueryBody::ValidateTemplate(self.sparql.clone()),
+        }
     }
 
-    /// Whether an api node without options would give a wrong answer. It takes the reserved names for those of empty graphs.
-    pub(crate) fn needs_union(&self) -> bool {
-        let dataset = self.scope.dataset.iter().flat_map(|dataset| dataset.default.iter().chain(&dataset.named));
-        self.options.union_default_graph == Some(true)
-            || self.options.infer == Some(true)
-            || self.options.purpose != Purpose::Answer
-            || dataset.chain([&self.sparql]).any(|text| text.contains(RESERVED_NAMES))
-    }
-
-    /// As [`Statement::needs_union`], for an update. Such a node would let any writer change the settings.
-    pub(crate) fn needs_settings(&self) -> bool {
-        self.needs_union() || self.sparql.contains(SETTINGS_GRAPH)
-    }
-
-    /// Whether it has options. If no api node knows them, the database has no settings either, and most can be left out.
-    pub(crate) fn has_options(&self) -> bool {
-        self.options != RequestOptions::default()
-    }
-
-    /// Whether it needs calls that api nodes of the first release do not have.
-    pub(crate) fn is_scoped(&self) -> bool {
-        self.scope != Scope::default()
+    pub(crate) fn as_update(&self, id: TransactionId, at_least: Option<Version>, counted: bool) -> ApiModify {
+        let RequestOptions { union_default_graph, infer, tenant, federates, protects_settings, .. } =
+            self.options.clone();
+        let options = UpdateOptions {
+            base_iri: self.base_iri.clone(),
+            scope: self.scope.clone(),
+            union_default_graph,
+            infer,
+            tenant,
+            federates,
+            at_least,
+            counted,
+            protects_settings,
+            condition: None,
+        };
+        ApiModify { sparql: self.sparql.clone(), id, options }
     }
 }
 

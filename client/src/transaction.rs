@@ -2,15 +2,14 @@
 
 mod snapshot;
 
-use crate::answer::{QueryResult, Reads, Replies};
+use crate::answer::{QueryResult, Reads};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::statement::Statement;
 use crate::write::Key;
 use beam_wire::command::{AccessPath, Builder, Verdict};
 use beam_wire::env::{Size, Sizes};
-use beam_wire::message::api::ApiRead;
-use beam_wire::message::options::ApiQueryWith;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::resilience::Backoff;
 use beam_wire::{Code, Position, Term, TransactionId, Version};
@@ -342,16 +341,9 @@ impl Transaction {
     }
 
     async fn read_once(client: Client, sparql: &str, position: Position) -> Result<(QueryResult, Reads), ClientError> {
-        let (client, statement) = (client.for_text(sparql)?, Statement::new(sparql));
-        if statement.needs_union() || statement.has_options() {
-            let request = ApiQueryWith { in_transaction: true, ..statement.as_query(position) };
-            match Box::pin(client.answer(&request, position, Replies::With)).await {
-                Err(ClientError::NodeTooOld { .. }) if !statement.needs_union() => {}
-                answer => return answer?.all_and_reads().await,
-            }
-        }
-        let request = ApiRead { sparql: statement.sparql, base_iri: None, position };
-        let answer = client.answer(&request, position, Replies::Read).await?;
+        let mut request = Statement::new(sparql).as_query(position);
+        request.options.in_transaction = true;
+        let answer = client.for_text(sparql)?.answer(Encoded::of(&request), position).await?;
         answer.all_and_reads().await
     }
 

@@ -4,7 +4,7 @@ use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::reach::Changes;
 use beam_wire::message::Kind;
-use beam_wire::message::api::{ApiWatch, ApiWatchFrom, FactChange, WatchReply, Watched};
+use beam_wire::message::api::{ApiWatchFrom, FactChange, WatchReply, Watched};
 use beam_wire::message::log::Place;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::{CallOptions, Caller};
@@ -55,32 +55,8 @@ pub struct Watch {
 
 struct Open {
     node: Name,
-    replies: Replies,
+    replies: Caller<ApiWatchFrom>,
     received: Instant,
-}
-
-enum Replies {
-    Proving(Caller<ApiWatchFrom>),
-    /// From an api node of an older release, which names versions only.
-    Plain(Caller<ApiWatch>),
-}
-
-impl Replies {
-    /// `after` is the place before the reply.
-    async fn next(&mut self, after: Place) -> Result<Option<Watched>, CallError> {
-        match self {
-            Replies::Proving(call) => call.next().await,
-            Replies::Plain(call) => Ok(call.next().await?.map(|reply| {
-                let place = match reply {
-                    WatchReply::Changes { last: false, .. } => after,
-                    WatchReply::Changes { version, .. } | WatchReply::Reached(version) => {
-                        Place { log: after.log, ..Place::of(version) }
-                    }
-                };
-                Watched { reply, place }
-            })),
-        }
-    }
 }
 
 /// The state of reconnecting.
@@ -145,10 +121,8 @@ impl Watch {
                 }
             };
             let silent = |_| Err(CallError::elsewhere(Code::Unavailable, "no heartbeat within 4 s"));
-            let reply = env
-                .timeout_at(open.received + HEARTBEAT_TIMEOUT, open.replies.next(self.after))
-                .await
-                .unwrap_or_else(silent);
+            let reply =
+                env.timeout_at(open.received + HEARTBEAT_TIMEOUT, open.replies.next()).await.unwrap_or_else(silent);
             open.received = env.now();
             match reply {
                 Ok(Some(Watched { reply: WatchReply::Changes { version, last, changes }, place })) => {
@@ -219,17 +193,11 @@ impl Watch {
 
 /// Opens a stream, and waits until it is served. Returns it with its start, in terms of the newest epoch.
 async fn begin(client: Client, after: Place) -> Result<(Open, Place), ClientError> {
-    let begin = client.anywhere(Kind::ApiWatch, Changes::Nothing, |peer, _| {
+    let begin = client.anywhere(Kind::ApiWatchFrom, Changes::Nothing, |peer, _| {
         let env = client.env().clone();
         Box::pin(async move {
-            let mut replies =
-                Replies::Proving(peer.call(&ApiWatchFrom { place: after }, CallOptions::default()).await?);
-            let mut first = replies.next(after).await;
-            if first.as_ref().is_err_and(|error| error.code == Code::UnknownKind) {
-                replies = Replies::Plain(peer.call(&ApiWatch { after: after.version }, CallOptions::default()).await?);
-                first = replies.next(after).await;
-            }
-            match first? {
+            let mut replies = peer.call(&ApiWatchFrom { place: after }, CallOptions::default()).await?;
+            match replies.next().await? {
                 Some(Watched { reply: WatchReply::Reached(_), place }) => {
                     Ok((Open { node: peer.info().hello.name.clone(), replies, received: env.now() }, place))
                 }

@@ -19,14 +19,11 @@ use crate::statement::Statement;
 use beam_wire::command::{Builder, Bulk, Command, Transact, Verdict};
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
-use beam_wire::message::api::{
-    ApiCommitted, ApiTransact, ApiUpdateCounted, CommittedReply, CountedOutcome, Effect, Outcome, TransactReply,
-};
-use beam_wire::message::history::ApiTransactFor;
-use beam_wire::message::options::ApiUpdateWith;
-use beam_wire::message::scope::ApiUpdateScoped;
-use beam_wire::{Code, Epoch, Name, Position, TransactionId, Version};
+use beam_wire::message::api::{ApiCommitted, CommittedReply, CountedOutcome, Effect, Outcome, TransactReply};
+use beam_wire::message::request::{ApiModify, TransactOptions, TransactRequest};
+use beam_wire::{Code, Epoch, Position, TransactionId, Version};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 
 impl Client {
     /// Runs a SPARQL update as one transaction, however many operations it has. After a conflict with another transaction, it is
@@ -96,31 +93,33 @@ impl Client {
         Ok(self.update_statement(&Statement::new(sparql), at_least, false).await?.0)
     }
 
-    async fn update_with(
-        &self,
+    fn update_with<'a>(
+        &'a self,
         mut key: Key,
-        statement: &Statement,
+        statement: &'a Statement,
         at_least: Option<Version>,
         counted: bool,
-    ) -> Result<(Outcome, Option<Effect>), ClientError> {
-        let mut retried = false;
-        loop {
-            let error = match self.update_once(key, statement, at_least, counted).await {
-                Err(error @ ClientError::EpochChanged { .. }) => error,
-                outcome => return outcome,
-            };
-            // An update fails like this only if none of its requests is still under way.
-            let (now, committed) = self.committed_before_recovery(key.id(), None, &error).await?;
-            if let Some(version) = committed {
-                return Ok((Outcome { version, attempts: 1 }, None));
+    ) -> BoxFuture<'a, Result<(Outcome, Option<Effect>), ClientError>> {
+        Box::pin(async move {
+            let mut retried = false;
+            loop {
+                let error = match self.update_once(key, statement, at_least, counted).await {
+                    Err(error @ ClientError::EpochChanged { .. }) => error,
+                    outcome => return outcome,
+                };
+                // An update fails like this only if none of its requests is still under way.
+                let (now, committed) = self.committed_before_recovery(key.id(), None, &error).await?;
+                if let Some(version) = committed {
+                    return Ok((Outcome { version, attempts: 1 }, None));
+                }
+                // The recovery has lost the version that the session requires.
+                if retried {
+                    return Err(error);
+                }
+                key = key.valid_at(now, self.env())?;
+                retried = true;
             }
-            // The recovery has lost the version that the session requires.
-            if retried {
-                return Err(error);
-            }
-            key = key.valid_at(now, self.env())?;
-            retried = true;
-        }
+        })
     }
 
     async fn update_once(
@@ -132,22 +131,7 @@ impl Client {
     ) -> Result<(Outcome, Option<Effect>), ClientError> {
         let copies = Copies::default();
         let request = self.as_update(statement, key.id(), at_least, counted);
-        // Newer calls come first. Each later one is tried if no api node knows those before it.
-        let needs_settings = statement.needs_settings();
-        let kinds = [
-            (Kind::ApiUpdateWith, needs_settings || statement.has_options() || self.user.is_some()),
-            (Kind::ApiUpdateScoped, !needs_settings && statement.is_scoped()),
-            (Kind::ApiUpdateCounted, !needs_settings && !statement.is_scoped() && counted),
-            (Kind::ApiUpdate, !needs_settings && !statement.is_scoped()),
-        ];
-        let mut kinds: Vec<Kind> = kinds.into_iter().rev().filter_map(|(kind, fits)| fits.then_some(kind)).collect();
-        let CountedOutcome { outcome, effect } = loop {
-            let kind = kinds.pop().expect("there is a call for every statement");
-            match self.send_update(kind, &request, &copies).await {
-                Err(ClientError::NodeTooOld { .. }) if !kinds.is_empty() => {}
-                updated => break updated?,
-            }
-        };
+        let CountedOutcome { outcome, effect } = self.send_update(&request, &copies).await?;
         self.observe(outcome.version);
         if outcome.attempts > 0 {
             let version = match key {
@@ -176,37 +160,22 @@ impl Client {
         id: TransactionId,
         at_least: Option<Version>,
         counted: bool,
-    ) -> ApiUpdateWith {
+    ) -> ApiModify {
         let mut request = statement.as_update(id, at_least, counted);
         request.options.tenant = request.options.tenant.or_else(|| self.user.clone());
         request
     }
 
-    /// Sends an update as a call of this kind, which carries as much of the request as it can.
+    /// Sends an update to api nodes until one answers.
     pub(crate) async fn send_update(
         &self,
-        kind: Kind,
-        request: &ApiUpdateWith,
+        request: &ApiModify,
         copies: &Copies,
     ) -> Result<CountedOutcome, ClientError> {
-        self.for_text(&request.update.sparql)?
+        self.for_text(&request.sparql)?
             .for_one_request()
-            .anywhere(kind, Changes::Planned(request.update.id), |peer, deadline| {
-                Box::pin(copies.send(async move {
-                    let ApiUpdateWith { update, counted, scope, .. } = request;
-                    match kind {
-                        Kind::ApiUpdateWith => peer.ask(request, deadline).await,
-                        Kind::ApiUpdateScoped => {
-                            let scoped =
-                                ApiUpdateScoped { update: update.clone(), counted: *counted, scope: scope.clone() };
-                            peer.ask(&scoped, deadline).await
-                        }
-                        Kind::ApiUpdateCounted => {
-                            peer.ask(&ApiUpdateCounted { update: update.clone() }, deadline).await
-                        }
-                        _ => Ok(CountedOutcome { outcome: peer.ask(update, deadline).await?, effect: None }),
-                    }
-                }))
+            .anywhere(Kind::ApiModify, Changes::Planned(request.id), |peer, deadline| {
+                Box::pin(copies.send(async move { peer.ask(request, deadline).await }))
             })
             .await
     }
@@ -296,31 +265,33 @@ impl Client {
     }
 
     /// Commits an encoded transaction, and returns the version at which it took effect.
-    async fn commit_command(
+    fn commit_command(
         &self,
         id: TransactionId,
         command: Bytes,
         wait: bool,
-    ) -> Result<TransactReply, ClientError> {
-        let copies = Copies::default();
-        let reply = self.send_command(id, command, &copies, || wait || copies.count() > 0).await?;
-        if reply.verdict.is_some() || copies.count() == 1 {
-            return Ok(reply);
-        }
-        // The first request was answered, but a later one may have overtaken it.
-        let version = Box::pin(self.first_copy(id, reply.version)).await?;
-        let verdict = (version != reply.version).then_some(Verdict::Duplicate { of: version.index });
-        Ok(TransactReply { version, verdict })
+    ) -> BoxFuture<'_, Result<TransactReply, ClientError>> {
+        Box::pin(async move {
+            let copies = Copies::default();
+            let reply = self.send_command(id, command, &copies, || wait || copies.count() > 0).await?;
+            if reply.verdict.is_some() || copies.count() == 1 {
+                return Ok(reply);
+            }
+            // The first request was answered, but a later one may have overtaken it.
+            let version = Box::pin(self.first_copy(id, reply.version)).await?;
+            let verdict = (version != reply.version).then_some(Verdict::Duplicate { of: version.index });
+            Ok(TransactReply { version, verdict })
+        })
     }
 
     /// Appends a command. Without `wait`, the version may be that of any of its copies.
-    pub(crate) async fn append(
+    pub(crate) fn append(
         &self,
         id: TransactionId,
         command: Bytes,
         wait: bool,
-    ) -> Result<TransactReply, ClientError> {
-        self.send_command(id, command, &Copies::default(), || wait).await
+    ) -> BoxFuture<'_, Result<TransactReply, ClientError>> {
+        Box::pin(async move { self.send_command(id, command, &Copies::default(), || wait).await })
     }
 
     /// `wait` decides for each request whether it asks for the verdict.
@@ -331,27 +302,12 @@ impl Client {
         copies: &Copies,
         wait: impl Fn() -> bool + Send + Sync,
     ) -> Result<TransactReply, ClientError> {
-        let send = |user: Option<Name>| {
-            let (command, wait) = (&command, &wait);
-            let kind = if user.is_some() { Kind::ApiTransactFor } else { Kind::ApiTransact };
-            self.anywhere(kind, Changes::Same(id), move |peer, deadline| {
-                let (transact, user) = (ApiTransact { command: command.clone(), wait: wait() }, user.clone());
-                Box::pin(copies.send(async move {
-                    match user {
-                        Some(user) => peer.ask(&ApiTransactFor { transact, user }, deadline).await,
-                        None => peer.ask(&transact, deadline).await,
-                    }
-                }))
-            })
-        };
-        let mut user = self.user.clone();
-        let reply = loop {
-            match send(user.clone()).await {
-                // Such api nodes record no writers.
-                Err(ClientError::NodeTooOld { .. }) if user.is_some() => user = None,
-                reply => break reply?,
-            }
-        };
+        let sending = self.anywhere(Kind::ApiTransact, Changes::Same(id), |peer, deadline| {
+            let options = TransactOptions { user: self.user.clone() };
+            let request = TransactRequest { command: command.clone(), wait: wait(), options };
+            Box::pin(copies.send(async move { peer.ask(&request, deadline).await }))
+        });
+        let reply = sending.await?;
         // The version of a duplicate is that of the first request, which may be old.
         if !matches!(reply.verdict, Some(Verdict::Duplicate { .. })) {
             self.observe(reply.version);
@@ -389,12 +345,7 @@ impl Client {
     /// [`ClientError::OutcomeUnknown`] if the idempotency key has expired; [`ClientError::Unavailable`] if no api node answers
     /// within the timeout.
     pub async fn committed(&self, id: TransactionId) -> Result<(Version, Option<Version>), ClientError> {
-        let ask = ApiCommitted { id };
-        let calling = self.anywhere(Kind::ApiCommitted, Changes::Nothing, |peer, deadline| {
-            let ask = ask.clone();
-            Box::pin(async move { peer.ask(&ask, deadline).await })
-        });
-        match calling.await {
+        match self.ask_any(&ApiCommitted { id }).await {
             Ok(CommittedReply { at, committed }) => {
                 self.observe(at);
                 Ok((at, committed.map(|index| Version { index, ..at })))
@@ -420,20 +371,22 @@ impl Client {
     ///
     /// `valid_in` is the epoch of requests that may still be under way. The outcome is unknown unless a later epoch answers, and
     /// the error then names `refusal` as its cause.
-    pub(crate) async fn committed_before_recovery(
-        &self,
+    pub(crate) fn committed_before_recovery<'a>(
+        &'a self,
         id: TransactionId,
         valid_in: Option<Epoch>,
-        refusal: &ClientError,
-    ) -> Result<(Version, Option<Version>), ClientError> {
-        // If the check fails, the request may have been committed.
-        let (now, committed) = self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
-        // While the majority of an old epoch still runs, one api node may refuse the request, and another may answer the check from a
-        // log that can still commit it.
-        if committed.is_none() && valid_in.is_some_and(|epoch| now.epoch <= epoch) {
-            return Err(refusal.outcome_unknown(id));
-        }
-        Ok((now, committed))
+        refusal: &'a ClientError,
+    ) -> BoxFuture<'a, Result<(Version, Option<Version>), ClientError>> {
+        Box::pin(async move {
+            // If the check fails, the request may have been committed.
+            let (now, committed) = self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
+            // While the majority of an old epoch still runs, one api node may refuse the request, and another may answer the check from a
+            // log that can still commit it.
+            if committed.is_none() && valid_in.is_some_and(|epoch| now.epoch <= epoch) {
+                return Err(refusal.outcome_unknown(id));
+            }
+            Ok((now, committed))
+        })
     }
 }
 

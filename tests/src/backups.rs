@@ -11,7 +11,7 @@ use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::node::{BackupUse, FromBackup};
 use beam_remote::view::RemoteViews;
 use beam_wire::env::Task;
-use beam_wire::message::backup::LogBackupNote;
+use beam_wire::message::ownership::LogBackupUpdate;
 use beam_wire::topology::Topology;
 use beam_wire::{Name, Role};
 use std::sync::Arc;
@@ -54,7 +54,7 @@ impl SimCluster {
         let log = self.log(&self.topology.datacenters[0].clone())?;
         let deadline = self.env().now() + Duration::from_secs(10);
         log.tail(false, deadline).await?;
-        for (_, answer) in log.ask_all(&LogBackupNote::Forget(URL.into()), deadline).await {
+        for (_, answer) in log.ask_all(&LogBackupUpdate::Forget(URL.into()), deadline).await {
             answer?;
         }
         Ok(())

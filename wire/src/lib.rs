@@ -15,6 +15,7 @@ pub mod message;
 #[doc(hidden)]
 pub mod probe;
 pub mod quic;
+pub mod released;
 pub mod resilience;
 pub mod text;
 pub mod topology;

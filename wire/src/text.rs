@@ -34,10 +34,22 @@ pub(crate) fn text_bytes(kind: Option<Kind>, request: &[u8]) -> usize {
     match kind {
         Some(
             ApiQuery | ApiQueryScoped | ApiRead | ApiExplain | ApiUpdate | ApiUpdateCounted | ApiUpdateScoped
-            | ApiQueryWith | ApiExplainWith | ApiUpdateWith,
+            | ApiQueryWith | ApiExplainWith | ApiUpdateWith | ApiModify,
         ) => codec::take_borrowed::<&[u8]>(request).map_or(0, |(text, _)| text.len()),
+        Some(ApiEvaluate | ApiPlan) => match codec::take_borrowed::<LongBody<'_>>(request) {
+            Ok((LongBody::Sparql(text) | LongBody::Validate(text) | LongBody::ValidateTemplate(text), _)) => text.len(),
+            Err(_) => 0,
+        },
         _ => 0,
     }
+}
+
+/// The beginning of a [`QueryBody`](crate::message::request::QueryBody) that may be long.
+#[derive(serde::Deserialize)]
+enum LongBody<'a> {
+    Sparql(&'a [u8]),
+    Validate(&'a [u8]),
+    ValidateTemplate(&'a [u8]),
 }
 
 #[cfg(test)]
@@ -47,6 +59,7 @@ mod tests {
     use crate::message::api::{ApiQuery, ApiRead, ApiUpdate, ApiUpdateCounted};
     use crate::message::options::{ApiExplainWith, ApiQueryWith, ApiUpdateWith, RequestOptions};
     use crate::message::query::ApiExplain;
+    use crate::message::request::{ApiEvaluate, ApiModify, QueryBody, Validation};
     use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
     use crate::{LogIndex, Position, TransactionId};
 
@@ -81,6 +94,13 @@ mod tests {
             found(ApiUpdateScoped { update: update(), counted: true, scope: Scope::default() }),
         ];
         assert_eq!(all, [300; 10]);
+        assert_eq!(found(ApiModify { sparql: sparql(), id, options: Default::default() }), 300);
+        let validation = QueryBody::Validate(Validation { shapes: sparql().into(), graph: None });
+        for body in
+            [QueryBody::Sparql(sparql()), validation, QueryBody::ValidateTemplate(sparql()), QueryBody::CheckAxioms]
+        {
+            assert_eq!(body.content().len(), found(ApiEvaluate { body, position, options: Default::default() }));
+        }
         assert_eq!(text_bytes(Some(Kind::ApiTransact), &codec::encode(&query())), 0);
     }
 }

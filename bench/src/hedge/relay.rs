@@ -5,6 +5,7 @@ use anyhow::Result;
 use beam_certs::Credentials;
 use beam_wire::env::Env;
 use beam_wire::message::hello::Hello;
+use beam_wire::message::support::Support;
 use beam_wire::message::view::{ViewCount, ViewInstances, ViewLoad, ViewLookup, ViewStatus, ViewTerms, ViewVerdict};
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{CallOptions, Endpoint, EndpointOptions, Incoming, Lane, Peers, Service, Target};
@@ -96,6 +97,11 @@ struct Answering(Arc<Forwarder>);
 impl Service for Answering {
     fn hello(&self) -> Hello {
         self.0.hello.clone()
+    }
+
+    /// The relay forwards only look-ups.
+    fn support(&self) -> Support {
+        Support::of_released(1)
     }
 
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

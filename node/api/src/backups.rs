@@ -6,7 +6,6 @@
 use crate::admit::Limit;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
-use beam_wire::message::backup::Backups;
 use beam_wire::message::ownership::DetailedBackups;
 use beam_wire::{CallError, Code, Version};
 use std::time::Duration;
@@ -41,15 +40,15 @@ impl BackupCalls {
     }
 
     /// The continuous backups; with a version, once one of them has it.
-    pub async fn answer(&self, archived: Option<Version>, deadline: Instant) -> Result<Backups, CallError> {
+    pub async fn answer(&self, archived: Option<Version>, deadline: Instant) -> Result<DetailedBackups, CallError> {
         match archived {
             Some(version) => self.wait(version, self.shortly_before(deadline)).await,
-            None => self.list(deadline).await.map(Backups::from),
+            None => self.list(deadline).await,
         }
     }
 
     /// All that the log nodes know of the backups.
-    pub async fn list(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
+    async fn list(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
         let deadline = self.shortly_before(deadline).min(self.env.now() + LIST_WITHIN);
         let _admitted = self.lists.enter()?;
         // All log nodes were asked. Retries would only hold up the status of a cluster that has none.
@@ -62,7 +61,7 @@ impl BackupCalls {
         now + deadline.saturating_duration_since(now).mul_f64(0.9)
     }
 
-    async fn wait(&self, version: Version, deadline: Instant) -> Result<Backups, CallError> {
+    async fn wait(&self, version: Version, deadline: Instant) -> Result<DetailedBackups, CallError> {
         let _admitted = self.waits.enter()?;
         let waiting = async {
             let _asking = self.asking.acquire().await.expect("it is never closed");

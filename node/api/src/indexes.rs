@@ -36,7 +36,7 @@ impl Announcer {
     pub(crate) async fn announce(&self, position: Position, deadline: Instant) -> Result<Indexes, CallError> {
         let at = self.versions.resolve(position, deadline).await?;
         let request = ViewIndexes { at, indexes: self.sources.at(at, deadline).text_indexes(true).await? };
-        let nodes = BTreeSet::from_iter(self.sources.fanout.views().all().into_iter().map(|(address, _)| address.node));
+        let nodes = BTreeSet::from_iter(self.sources.views.all().into_iter().map(|(address, _)| address.node));
         let answers = join_all(nodes.iter().map(|node| self.tell(node, request.clone()))).await;
         Ok(Indexes { at, nodes: nodes.into_iter().zip(answers).collect() })
     }

@@ -3,12 +3,10 @@
 //! An api node holds no data. It learns from DNS which log nodes and views there are, and from the views what they serve and
 //! how far they have applied the log. A query reads one version ([`version`]). A view runs it, or it becomes questions: fragments, facts and terms
 //! ([`source`]), and each question is asked of the views that serve its points ([`beam_fanout`]): of another replica when one fails or is slow.
-//! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
-//! was committed ([`committed`]).
-//! [`settings`] reads and guards the settings of the database. [`watch`] streams the changes of each version, [`graph`] a whole graph.
+//! Encoded transactions ([`transact`]), updates ([`update`]) and reverts all commit through one pipeline ([`mod@write`]).
+//! [`settings`] reads the settings of the database. [`watch`] streams the changes of each version, [`graph`] a whole graph.
 //! [`history`] finds versions by their time, says who changed what, and undoes it. [`backups`] waits until a write is archived.
 //! [`federation`] calls other servers, and [`indexes`] tells the views which text indexes there are.
-//! [`shapes`] validates writes.
 //!
 //! The way in is [`ApiRole::start`]. It shows which parts each operation gets; [`serve`] hands each call to its operation.
 //!
@@ -17,7 +15,7 @@
 //! - a write is acknowledged when it is in the log and every view will commit it, and not before;
 //! - slow views are hidden by hedges, which add 5 % to the requests at most, and the slower request is cancelled at once;
 //! - a request under which two nodes were lost goes to no third ([`beam_fanout::exposure`]), and a [quarantined](beam_quarantine) one to none;
-//! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and so are writes that the views could not follow
+//! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and writes that the views could not follow wait
 //!   ([`version`]).
 //!
 //! Api nodes also truncate the log, as far as [`beam_control::truncation`] allows ([`truncate`]).
@@ -26,26 +24,21 @@
 
 mod admit;
 mod backups;
-mod bulk;
-mod committed;
 mod federation;
-mod format;
 mod graph;
 mod history;
 mod indexes;
 mod query;
 mod serve;
 mod settings;
-mod shapes;
-mod small_clear;
 mod source;
 mod status;
 mod transact;
 mod truncate;
-mod unwritten;
 mod update;
 mod version;
 mod watch;
+mod write;
 
 use admit::{Admission, AdmitOptions, Limit};
 use beam_control::truncation::TruncateOptions;
@@ -96,7 +89,7 @@ pub struct ApiRole {
     env: Env,
     queries: query::Queries,
     updates: update::Updates,
-    transactions: Arc<transact::Transactions>,
+    writes: Arc<write::Writes>,
     graphs: graph::Graphs,
     watches: watch::Watches,
     history: history::Past,
@@ -125,19 +118,21 @@ impl ApiRole {
         directory: Directory,
         log: RemoteLog,
     ) -> Arc<ApiRole> {
-        let views = RemoteViews::for_queries(env, peers.clone(), directory.clone(), datacenter.clone());
+        let views = RemoteViews::start(env, peers.clone(), directory.clone(), datacenter.clone());
         let quarantine = guard.quarantine.clone();
         let requests = Requests::new(env, peers.clone(), directory.clone(), guard);
         let outside = federation::Outside::new(env, options.topology, options.admit.running_max);
         let admission = Arc::new(Admission::new(env, options.admit));
         let fanout = Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
         let log_keep = options.truncate.keep;
-        let truncating = truncate::truncate_regularly(env.clone(), log.clone(), fanout.clone(), options.truncate);
+        let truncating =
+            truncate::truncate_regularly(env.clone(), log.clone(), views.clone(), fanout.clone(), options.truncate);
         let truncation = env.tasks().serve("api.truncate", truncating);
         let versions =
             Arc::new(version::Versions::new(env, datacenter.clone(), log.clone(), views.clone(), admission.clone()));
         let sources = Arc::new(source::Sources {
             fanout: fanout.clone(),
+            views: views.clone(),
             terms: TermCache::new(options.term_cache_bytes),
             estimates: Default::default(),
             harmless: Default::default(),
@@ -153,17 +148,7 @@ impl ApiRole {
             sources: sources.clone(),
             readings: Default::default(),
         });
-        let transactions = Arc::new(transact::Transactions {
-            settings: settings.clone(),
-            env: env.clone(),
-            versions: versions.clone(),
-            appender: log.appender(),
-            log: log.clone(),
-            searches: committed::limit(),
-            shapes: Default::default(),
-            fanout: fanout.clone(),
-            format: format::FormatInForce::new(env, views.clone()),
-        });
+        let writes = Arc::new(write::Writes::new(env, versions.clone(), settings.clone(), log.clone()));
         Arc::new(ApiRole {
             env: env.clone(),
             queries: query::Queries {
@@ -179,19 +164,19 @@ impl ApiRole {
                 versions: versions.clone(),
                 sources: sources.clone(),
                 requests: requests.clone(),
-                transactions: transactions.clone(),
+                writes: writes.clone(),
                 settings,
             },
             history: history::Past {
                 env: env.clone(),
                 versions: versions.clone(),
                 sources: sources.clone(),
-                transactions: transactions.clone(),
+                writes: writes.clone(),
                 log: log.clone(),
                 log_keep,
                 limit: history::limit(),
             },
-            transactions,
+            writes,
             graphs: graph::Graphs {
                 env: env.clone(),
                 versions: versions.clone(),

@@ -2,26 +2,22 @@
 
 use crate::ApiRole;
 use crate::settings::adding_prefixes;
-use crate::transact::Sender;
-use crate::watch::WatchCall;
+use crate::transact::transact;
+use crate::write::Sender;
 use beam_fanout::exposure::Origin;
 use beam_wire::env::Control;
 use beam_wire::message::Kind;
-use beam_wire::message::api::{
-    ApiCommitted, ApiLoad, ApiPlace, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted,
-    CountedOutcome,
-};
-use beam_wire::message::backup::ApiBackups;
+use beam_wire::message::api::{ApiCommitted, ApiLoad, ApiPlace, ApiStatus};
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::health::ApiHealth;
-use beam_wire::message::history::{ApiHistory, ApiPast, ApiRevert, ApiTransactFor, ApiVersionAt};
+use beam_wire::message::history::{ApiHistory, ApiPast, ApiRevert, ApiVersionAt};
+use beam_wire::message::kind::{Admission, Server, about};
 use beam_wire::message::log::Place;
 use beam_wire::message::metrics::ApiMetrics;
-use beam_wire::message::options::{ApiAddPrefixes, ApiExplainWith, ApiQueryWith, ApiUpdateWith, RequestOptions};
+use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
-use beam_wire::message::query::ApiExplain;
-use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
+use beam_wire::message::request::{ApiModify, TransactRequest};
 use beam_wire::message::search::ApiIndexes;
 use beam_wire::quic::Incoming;
 use beam_wire::{CallError, Code, Position};
@@ -49,16 +45,11 @@ impl ApiRole {
             // A refusal must cost next to nothing. The future of the call itself is large, and is boxed after it.
             let _admitted = api.admit(call.kind, deadline)?;
             match call.kind {
-                Kind::ApiQuery => Box::pin(api.queries.query(call.open::<ApiQuery>()?, origin)).await,
-                Kind::ApiRead => Box::pin(api.queries.query(call.open::<ApiRead>()?, origin)).await,
-                Kind::ApiQueryScoped => Box::pin(api.queries.query(call.open::<ApiQueryScoped>()?, origin)).await,
-                Kind::ApiQueryWith => Box::pin(api.queries.query(call.open::<ApiQueryWith>()?, origin)).await,
-                Kind::ApiExplain => Box::pin(api.queries.explain(call.open::<ApiExplain>()?, origin)).await,
-                Kind::ApiExplainWith => Box::pin(api.queries.explain(call.open::<ApiExplainWith>()?, origin)).await,
+                Kind::ApiEvaluate => Box::pin(api.queries.query(call.open()?, origin)).await,
+                Kind::ApiPlan => Box::pin(api.queries.explain(call.open()?, origin)).await,
                 Kind::ApiQueries => Box::pin(api.queries.list_queries(call.open()?)).await,
                 Kind::ApiGraph => Box::pin(api.graphs.graph(call.open()?, deadline)).await,
-                Kind::ApiWatch => Box::pin(api.watches.watch(WatchCall::Plain(call.open()?))).await,
-                Kind::ApiWatchFrom => Box::pin(api.watches.watch(WatchCall::Proving(call.open()?))).await,
+                Kind::ApiWatchFrom => Box::pin(api.watches.watch(call.open()?)).await,
                 Kind::ApiPlace => {
                     let mut call = call.open::<ApiPlace>()?;
                     let place = Box::pin(api.versions.complete(call.request.place)).await?;
@@ -66,7 +57,7 @@ impl ApiRole {
                 }
                 Kind::ApiCommitted => {
                     let mut call = call.open::<ApiCommitted>()?;
-                    let reply = Box::pin(api.transactions.committed(call.request.id, deadline)).await?;
+                    let reply = Box::pin(api.writes.committed(call.request.id, deadline)).await?;
                     call.reply(&reply).await
                 }
                 Kind::ApiVersion => {
@@ -75,27 +66,10 @@ impl ApiRole {
                     let version = Box::pin(api.versions.resolve(call.request.position, deadline)).await?;
                     call.reply(&Box::pin(api.versions.in_this_log(Place::of(version))).await?).await
                 }
-                Kind::ApiUpdate => {
-                    let mut call = call.open::<ApiUpdate>()?;
-                    let request = without_options(&call.request, false, &Scope::default());
-                    let CountedOutcome { outcome, .. } =
-                        Box::pin(api.updates.update(&request, &sender(None), origin)).await?;
-                    call.reply(&outcome).await
-                }
-                Kind::ApiUpdateCounted => {
-                    let mut call = call.open::<ApiUpdateCounted>()?;
-                    let request = without_options(&call.request.update, true, &Scope::default());
-                    call.reply(&Box::pin(api.updates.update(&request, &sender(None), origin)).await?).await
-                }
-                Kind::ApiUpdateScoped => {
-                    let mut call = call.open::<ApiUpdateScoped>()?;
-                    let request = without_options(&call.request.update, call.request.counted, &call.request.scope);
-                    call.reply(&Box::pin(api.updates.update(&request, &sender(None), origin)).await?).await
-                }
-                Kind::ApiUpdateWith => {
-                    let mut call = call.open::<ApiUpdateWith>()?;
+                Kind::ApiModify => {
+                    let mut call = call.open::<ApiModify>()?;
                     let sender = sender(call.request.options.tenant.clone());
-                    let outcome = Box::pin(api.updates.update(&call.request, &sender, origin)).await?;
+                    let outcome = Box::pin(api.updates.update(&call.request, sender, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiAddPrefixes => {
@@ -103,18 +77,12 @@ impl ApiRole {
                     // The text is this node's own, so it may write the settings for any writer.
                     let request = adding_prefixes(&call.request);
                     let sender = Sender { is_admin: true, ..sender(None) };
-                    call.reply(&Box::pin(api.updates.update(&request, &sender, origin)).await?).await
+                    call.reply(&Box::pin(api.updates.update(&request, sender, origin)).await?).await
                 }
                 Kind::ApiTransact => {
-                    let mut call = call.open::<ApiTransact>()?;
-                    let reply =
-                        Box::pin(api.transactions.transact(call.request.clone(), &sender(None), deadline)).await?;
-                    call.reply(&reply).await
-                }
-                Kind::ApiTransactFor => {
-                    let mut call = call.open::<ApiTransactFor>()?;
-                    let ApiTransactFor { transact, user } = call.request.clone();
-                    let reply = Box::pin(api.transactions.transact(transact, &sender(Some(user)), deadline)).await?;
+                    let mut call = call.open::<TransactRequest>()?;
+                    let sender = sender(call.request.options.user.clone());
+                    let reply = Box::pin(transact(&api.writes, &call.request, &sender, deadline)).await?;
                     call.reply(&reply).await
                 }
                 Kind::ApiVersionAt => {
@@ -170,10 +138,6 @@ impl ApiRole {
                 }
                 Kind::ApiBackupDetails => {
                     let mut call = call.open::<ApiBackupDetails>()?;
-                    call.reply(&Box::pin(api.backups.list(deadline)).await?).await
-                }
-                Kind::ApiBackups => {
-                    let mut call = call.open::<ApiBackups>()?;
                     let backups = Box::pin(api.backups.answer(call.request.archived, deadline)).await?;
                     call.reply(&backups).await
                 }
@@ -193,27 +157,17 @@ impl ApiRole {
 
     /// Refuses a call at once if the node has too many of its kind. The call holds the permit, if there is one, until it ends.
     fn admit(&self, kind: Kind, deadline: Instant) -> Result<Option<SemaphorePermit<'_>>, CallError> {
-        use Kind::*;
+        let Server::Api(admission) = about(kind).server else { return Ok(None) };
         // Queries and updates take their slot later, once their version is known.
-        let is_query = matches!(kind, ApiQuery | ApiRead | ApiQueryScoped | ApiQueryWith | ApiExplain | ApiExplainWith);
-        let is_update = matches!(kind, ApiUpdate | ApiUpdateCounted | ApiUpdateScoped | ApiUpdateWith | ApiAddPrefixes);
-        if is_query || is_update {
+        if matches!(admission, Admission::Query | Admission::Update) {
             self.admission.check(deadline)?;
         }
-        match kind {
-            _ if is_update => self.admission.write().map(Some),
-            ApiTransact | ApiTransactFor | ApiCommitted => self.admission.write().map(Some),
-            ApiPlace | ApiVersionAt => self.admission.version().map(Some),
-            ApiProgress => self.inquiries.enter().map(Some),
-            ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics | ApiPast | ApiIndexes => {
-                self.status_calls.enter().map(Some)
-            }
-            _ => Ok(None),
+        match admission {
+            Admission::Update | Admission::Write => self.admission.write().map(Some),
+            Admission::Version => self.admission.version().map(Some),
+            Admission::Inquiry => self.inquiries.enter().map(Some),
+            Admission::Status => self.status_calls.enter().map(Some),
+            Admission::Query | Admission::Own => Ok(None),
         }
     }
-}
-
-fn without_options(update: &ApiUpdate, counted: bool, scope: &Scope) -> ApiUpdateWith {
-    let (update, scope) = (update.clone(), scope.clone());
-    ApiUpdateWith { update, counted, scope, options: RequestOptions::default(), condition: None }
 }

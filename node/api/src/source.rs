@@ -4,7 +4,8 @@ use beam_engine::{Limits, Rights};
 use beam_fanout::exposure::Exposure;
 use beam_fanout::lookup::{Estimates, HarmlessPieces, Lookups, TermCache};
 use beam_fanout::{Fanout, Tally};
-use beam_remote::view::{RemoteViews, Views};
+use beam_remote::view::RemoteViews;
+use beam_wire::message::Kind;
 use beam_wire::message::scope::Scope;
 use beam_wire::{CallError, Version};
 use std::sync::Arc;
@@ -12,7 +13,8 @@ use tokio::time::Instant;
 
 /// What all readers of this node share: the views, what is cached of their answers, and the limits of a query.
 pub(crate) struct Sources {
-    pub fanout: Arc<Fanout<RemoteViews>>,
+    pub fanout: Arc<Fanout>,
+    pub views: RemoteViews,
     pub terms: TermCache,
     pub estimates: Estimates,
     pub harmless: HarmlessPieces,
@@ -22,15 +24,14 @@ pub(crate) struct Sources {
 
 impl Sources {
     /// The facts of one version.
-    pub fn at(&self, at: Version, deadline: Instant) -> Lookups<'_, RemoteViews> {
-        let runs_pieces = self.fanout.views().table().iter().all(|view| view.record.runs_queries());
+    pub fn at(&self, at: Version, deadline: Instant) -> Lookups<'_> {
         let Sources { fanout, terms, estimates, harmless, limits, .. } = self;
         Lookups {
             fanout,
             terms,
             estimates,
             at,
-            runs_pieces,
+            runs_fragments: fanout.all_support(Kind::ViewFragment),
             deadline,
             memory_bytes_max: limits.memory_bytes_max,
             tally: Tally::default(),

@@ -41,7 +41,7 @@ pub(crate) struct Status {
     pub log: RemoteLog,
     pub views: RemoteViews,
     pub versions: Arc<Versions>,
-    pub fanout: Arc<Fanout<RemoteViews>>,
+    pub fanout: Arc<Fanout>,
     pub admission: Arc<Admission>,
     /// The nodes that did not answer when metrics were last collected.
     pub silent: Mutex<BTreeSet<Name>>,

@@ -25,13 +25,14 @@ const TRUNCATE_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn truncate_regularly(
     env: Env,
     log: RemoteLog,
-    fanout: Arc<Fanout<RemoteViews>>,
+    views: RemoteViews,
+    fanout: Arc<Fanout>,
     options: TruncateOptions,
 ) {
     loop {
         // With jitter: all api nodes would otherwise ask at once.
         env.sleep(INTERVAL.mul_f64(0.5 + env.random_below(1000) as f64 / 1000.0)).await;
-        match truncate(&env, &log, &fanout, &options).await {
+        match truncate(&env, &log, &views, &fanout, &options).await {
             Ok(None) => {}
             Ok(Some((before, truncation))) if truncation.despite.is_empty() => {
                 tracing::info!("truncated the log before entry {before}: no view needs these entries");
@@ -48,11 +49,12 @@ pub(super) async fn truncate_regularly(
 async fn truncate(
     env: &Env,
     log: &RemoteLog,
-    fanout: &Fanout<RemoteViews>,
+    views: &RemoteViews,
+    fanout: &Fanout,
     options: &TruncateOptions,
 ) -> Result<Option<(LogIndex, Truncation)>, CallError> {
     let (nodes, backups) = try_join(log_reports(env, log), log.backups(env.now() + INFO_TIMEOUT)).await?;
-    let all = fanout.views().all();
+    let all = views.all();
     let reports = all.iter().filter_map(|(address, status)| {
         let status = status.as_ref().ok()?;
         Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status })

@@ -10,8 +10,6 @@
 mod bulk;
 mod watcher;
 
-pub(super) use watcher::WatchCall;
-
 use crate::admit::Limit;
 use crate::source::Sources;
 use crate::version::Versions;
@@ -23,9 +21,11 @@ use beam_wire::command::{Bulk, Command, FactRef, Transact, Verdict};
 use beam_wire::env::Env;
 use beam_wire::error::Retry;
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::api::ApiWatchFrom;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::log::{Entries, Entry, Place};
 use beam_wire::message::view::{VERDICTS_MAX, VerdictsChunk, ViewVerdicts};
+use beam_wire::quic::Handle;
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Range, Term, TermId, Version};
 use futures::stream::{StreamExt, TryStreamExt};
 use std::collections::{BTreeMap, HashSet};
@@ -59,10 +59,10 @@ pub(crate) struct Watches {
 
 impl Watches {
     /// Streams changes until the watcher closes the call.
-    pub(super) async fn watch(&self, call: WatchCall) -> Result<(), CallError> {
+    pub(super) async fn watch(&self, call: Handle<ApiWatchFrom>) -> Result<(), CallError> {
         let _admitted = self.limit.enter()?;
         let deadline = self.env.now() + STEP_TIMEOUT;
-        let place = self.versions.in_this_log(call.place()).await?;
+        let place = self.versions.in_this_log(call.request.place).await?;
         let after = self.versions.current(place.version, deadline).await?;
         let after = self.versions.existing(after, deadline).await?;
         let place = Place { version: after, ..place };

@@ -10,14 +10,14 @@ use beam_remote::copy::intervals::Intervals;
 use beam_remote::copy::progress::{Unfinished, Unit};
 use beam_remote::copy::replicas::{hold_all, parts, usable};
 use beam_remote::copy::target::Target;
+use beam_remote::view::EncodedReplies;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
-use beam_wire::message::Call;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::{ViewSave, ViewState};
-use beam_wire::{CallError, LogIndex, Version};
+use beam_wire::{LogIndex, Version};
 use futures::StreamExt;
 use futures::future::BoxFuture;
-use futures::stream::BoxStream;
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
@@ -66,14 +66,8 @@ impl<V: Views> Views for ViewsWith<V> {
         self.views.changed()
     }
 
-    fn call<C: Call>(
-        &self,
-        view: &View,
-        asking: Asking,
-        request: C,
-        deadline: Instant,
-    ) -> BoxStream<'static, Result<C::Reply, CallError>> {
-        self.views.call(view, asking, request, deadline)
+    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies {
+        self.views.call_encoded(view, asking, request, deadline)
     }
 }
 
@@ -159,9 +153,9 @@ mod tests {
     use super::*;
     use beam_remote::testing::view;
     use beam_wire::env::sim::SimWorld;
-    use beam_wire::message::view::{CheckpointChunk, ViewCheckpoint};
+    use beam_wire::message::view::CheckpointChunk;
     use beam_wire::{Epoch, Name, Range, Space};
-    use std::any::Any;
+
     use std::sync::Mutex;
 
     /// A view that follows a recovery right after it has sent its first checkpoint.
@@ -190,20 +184,14 @@ mod tests {
             Box::pin(std::future::pending())
         }
 
-        fn call<C: Call>(
-            &self,
-            _: &View,
-            _: Asking,
-            request: C,
-            _: Instant,
-        ) -> BoxStream<'static, Result<C::Reply, CallError>> {
-            if !(&request as &dyn Any).is::<ViewCheckpoint>() {
+        fn call_encoded(&self, _: &View, _: Asking, request: Encoded, _: Instant) -> EncodedReplies {
+            if request.kind != beam_wire::message::Kind::ViewCheckpoint {
                 return futures::stream::empty().boxed();
             }
             let at = self.version();
             self.sent.lock().unwrap().push(at.epoch);
-            let chunk: Box<dyn Any> = Box::new(CheckpointChunk { at, pieces: Vec::new() });
-            futures::stream::iter([Ok(*chunk.downcast().unwrap())]).boxed()
+            let chunk = beam_wire::codec::encode(&CheckpointChunk { at, pieces: Vec::new() });
+            futures::stream::iter([Ok(chunk.into())]).boxed()
         }
     }
 

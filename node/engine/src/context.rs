@@ -20,7 +20,6 @@ use crate::rewrite::Optimization;
 use crate::{Limits, Reads};
 use beam_disk::budget::Budget;
 use beam_wire::env::{Env, Size, Sizes};
-use beam_wire::message::options::Purpose;
 use beam_wire::message::query::Wanted;
 use beam_wire::{TermId, Version, codec};
 use oxiri::Iri;
@@ -62,8 +61,6 @@ pub struct Options {
     pub disabled: Vec<Optimization>,
     /// The cores of which it may use the idle ones.
     pub cores: Cores,
-    /// What is done with its text.
-    pub purpose: Purpose,
     /// In a view, the schemas that earlier queries have read. They count only with a version.
     pub schemas: Option<Schemas>,
 }
@@ -82,7 +79,6 @@ impl Options {
             join_steps_max: env.sizes().get(Size::JoinSteps),
             disabled: Vec::new(),
             cores: Cores::default(),
-            purpose: Purpose::Answer,
             schemas: None,
         }
     }
@@ -169,11 +165,6 @@ impl<'a> Context<'a> {
             spilled: AtomicUsize::new(0),
             worked: AtomicUsize::new(0),
         }
-    }
-
-    /// Whether all views know the union of all graphs, and traverse several graphs at once.
-    pub fn views_know_union(&self) -> bool {
-        self.data.fragments().is_some_and(|views| views.know_union())
     }
 
     pub fn optimizes(&self, optimization: Optimization) -> bool {

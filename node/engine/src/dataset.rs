@@ -31,8 +31,8 @@ pub struct DefaultGraph {
 /// What a request has decided for itself. The settings of the database decide the rest.
 #[derive(Clone, Copy, Debug)]
 pub struct Choices {
-    union: Option<bool>,
-    infer: Option<bool>,
+    pub(crate) union: Option<bool>,
+    pub(crate) infer: Option<bool>,
 }
 
 impl Choices {

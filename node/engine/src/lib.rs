@@ -60,6 +60,7 @@ mod source;
 mod spill;
 mod statistics;
 mod table;
+mod task;
 mod terms;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
@@ -90,9 +91,10 @@ pub use rights::{Rights, graph_name};
 pub use search::{TEXT_QUERY, literal_text};
 pub use shacl::{Affected, Shapes, Write};
 pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
+pub use task::Task;
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
-pub use update::{Change, ChangedFacts, Changes, Large, Reads, StreamedMap, plan_update};
+pub use update::{BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, Reads, StreamedMap, plan_update};
 pub use values::{IdRange, IdRanges, ValueOrder, digest};
 pub use web::{Select, Selected, Solutions, UPSTREAM_FAILURE, Web};
 
@@ -115,7 +117,7 @@ pub struct Limits {
     pub facts_max: usize,
     /// The memory that the parsed text, the plan and the operators may hold together.
     pub memory_bytes_max: usize,
-    /// An update that changes more facts, or clears larger graphs, returns [`Large`] changes. None if the cluster cannot write these.
+    /// An update that changes more facts, or clears graphs, returns [`Large`] changes. None if the cluster cannot write these.
     pub entry_facts_max: Option<usize>,
     /// The caller's deadline.
     pub deadline: Option<Instant>,

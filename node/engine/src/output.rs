@@ -12,7 +12,6 @@ use crate::{Query, QueryError, Reads};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use beam_wire::message::api::Shape;
-use beam_wire::message::options::Purpose;
 use beam_wire::message::query::{Operator, Wanted};
 use beam_wire::quic::REPLY_BYTES_MAX;
 use beam_wire::{Term, codec};
@@ -56,14 +55,6 @@ pub struct Summary {
 
 /// Runs a query.
 pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
-    match options.purpose {
-        Purpose::Answer => answer(query, data, options),
-        Purpose::Validate => crate::shacl::validate(query, data, options),
-        Purpose::CheckAxioms => crate::inference::check(query, data, options),
-    }
-}
-
-fn answer<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
     Box::pin(try_fn_stream(move |out| async move {
         let dataset = Dataset::of(&query.algebra, &options.limits);
         let wanted = options.wanted;

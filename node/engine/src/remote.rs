@@ -142,7 +142,7 @@ impl Data for Remote<'_> {
 
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {
         Box::pin(async move {
-            let Some(views) = self.fragments().filter(|views| views.take_options()) else { return Ok(Vec::new()) };
+            let Some(views) = self.fragments() else { return Ok(Vec::new()) };
             Ok(views.samples(predicates).await?)
         })
     }

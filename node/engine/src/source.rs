@@ -56,22 +56,18 @@ pub trait Source: Send + Sync {
 /// Views that run fragments of a query, and traversals.
 pub trait Fragments: Send + Sync {
     /// The rows from all partitions of its subjects; none if they fill more than `chunks_max` replies. Its keys are numbered from 0.
-    /// Without options, all rows are undecided.
     fn run<'a>(
         &'a self,
         fragment: &'a Piece,
-        options: Option<&'a FragmentOptions>,
+        options: &'a FragmentOptions,
         subjects: Subjects,
         chunks_max: usize,
     ) -> BoxFuture<'a, Result<Option<Vec<FragmentRows>>, CallError>>;
 
-    /// Whether each view runs fragments with options, and has samples.
-    fn take_options(&self) -> bool;
-
     /// See [`Data::samples`](crate::Data::samples).
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>>;
 
-    /// The language of each of some distinct texts, as an inline string. It needs views that take options.
+    /// The language of each of some distinct texts, as an inline string.
     fn languages(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Option<TermId>>, CallError>>;
 
     /// See [`Data::search_texts`](crate::Data::search_texts).
@@ -79,9 +75,6 @@ pub trait Fragments: Send + Sync {
 
     /// Whether each view holds the same points as subjects and as objects.
     fn can_traverse(&self) -> bool;
-
-    /// Whether each view knows the union of all graphs, and traverses several graphs at once.
-    fn know_union(&self) -> bool;
 
     /// What the views of its nodes have read in these graphs, which replace the graph of the traversal.
     fn traverse<'a>(

@@ -27,6 +27,7 @@ pub mod snapshot;
 mod tally;
 #[cfg(test)]
 mod tests;
+mod untyped;
 
 pub use cover::ranges_of;
 pub use part::is_final;
@@ -35,9 +36,10 @@ pub use tally::Tally;
 use crate::exposure::Exposure;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::{Env, Sizes};
-use beam_wire::message::Call;
+use beam_wire::message::{Call, Kind};
 use beam_wire::resilience::{Budget, Ejector};
 use beam_wire::{CallError, Name, Range, Space, Version};
+use futures::future::BoxFuture;
 use part::Asked;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::time::Instant;
@@ -45,7 +47,7 @@ use tokio::time::Instant;
 /// What is asked of views.
 pub trait Question: Send + Sync {
     /// The call that asks it.
-    type Call: Call + Clone;
+    type Call: Call;
     /// What an answer consists of.
     type Found: Send + 'static;
 
@@ -104,9 +106,9 @@ pub struct Answer<F> {
 }
 
 /// Asks views, for all queries of one api node.
-pub struct Fanout<V> {
+pub struct Fanout {
     env: Env,
-    views: V,
+    views: Arc<dyn Views>,
     started: Instant,
     hedging: bool,
     /// The node on which it runs, if that may be a view.
@@ -122,16 +124,16 @@ struct ViewHealth {
     hedges: Budget,
 }
 
-impl<V: Views> Fanout<V> {
+impl Fanout {
     /// Without `hedging`, a request goes to a second view only when the first has failed, and no view is ejected.
-    pub fn new(env: Env, views: V, hedging: bool) -> Fanout<V> {
+    pub fn new(env: Env, views: impl Views, hedging: bool) -> Fanout {
         let health = ViewHealth { ejector: Ejector::new(eject::HEALTH), hedges: Budget::new(hedge::BUDGET) };
         let (started, health) = (env.now(), Arc::new(Mutex::new(health)));
-        Fanout { env, views, started, hedging, node: None, health, total: Tally::default() }
+        Fanout { env, views: Arc::new(views), started, hedging, node: None, health, total: Tally::default() }
     }
 
     /// It runs on this node.
-    pub fn on(self, node: Name) -> Fanout<V> {
+    pub fn on(self, node: Name) -> Fanout {
         Fanout { node: Some(node), ..self }
     }
 
@@ -141,8 +143,13 @@ impl<V: Views> Fanout<V> {
     }
 
     /// The views that it asks.
-    pub fn views(&self) -> &V {
+    pub fn views(&self) -> &Arc<dyn Views> {
         &self.views
+    }
+
+    /// Whether all views know a kind of call.
+    pub fn all_support(&self, kind: Kind) -> bool {
+        self.views.table().iter().all(|view| view.supports(kind))
     }
 
     /// The ejected views, without those that DNS no longer names. Probes are copies of requests, so an idle node cannot tell
@@ -167,6 +174,18 @@ impl<V: Views> Fanout<V> {
         deadline: Instant,
         tally: &Tally,
     ) -> Result<Answer<Q::Found>, CallError> {
-        Asked::new(self, q, tally, deadline.saturating_duration_since(self.started)).answer().await
+        let (results, complete) = self.ask_untyped(q, deadline, tally).await?;
+        Ok(Answer { found: results.into_typed(), complete })
+    }
+
+    /// The results, and whether they are complete.
+    fn ask_untyped<'a>(
+        &'a self,
+        q: &'a dyn untyped::AnyQuestion,
+        deadline: Instant,
+        tally: &'a Tally,
+    ) -> BoxFuture<'a, Result<(untyped::Results, bool), CallError>> {
+        let deadline = deadline.saturating_duration_since(self.started);
+        Box::pin(async move { Asked::new(self, q, tally, deadline).answer().await })
     }
 }

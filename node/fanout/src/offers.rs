@@ -16,7 +16,7 @@ use std::time::Duration;
 /// The hedge delay without hedging.
 const NEVER: Duration = Duration::from_secs(3600);
 
-impl<V: Views, Q: Question> Asked<'_, V, Q> {
+impl Asked<'_> {
     /// Assigns points to views, but to none in `avoid`.
     pub(super) fn assign(
         &self,

@@ -43,7 +43,7 @@ impl Sent {
     }
 }
 
-impl<V: Views> Fanout<V> {
+impl Fanout {
     fn record(&self, part: &Part, outcome: Outcome, sent: Duration) {
         // A view that must apply many entries first is slow because of these.
         if !self.hedging || part.behind > ABOUT_TO_APPLY {
@@ -75,7 +75,7 @@ impl<V: Views> Fanout<V> {
     }
 }
 
-impl<V: Views, Q: Question> Asked<'_, V, Q> {
+impl Asked<'_> {
     /// The first or a further chunk of an answer has come.
     pub(super) fn heard(&self, sent: &mut Sent) {
         if !sent.heard
@@ -110,8 +110,12 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             }
             fanout.total.add_probe();
             let (env, started, health) = (fanout.env.clone(), fanout.started, fanout.health.clone());
-            let mut answer =
-                fanout.views.call(&view, self.topic.asking, self.q.request(shared), env.now() + PROBE_TIMEOUT);
+            let mut answer = fanout.views.call_encoded(
+                &view,
+                self.topic.asking,
+                self.q.request(shared).encoded,
+                env.now() + PROBE_TIMEOUT,
+            );
             // A view of another datacenter never answers within the delay of a near one.
             let hedge_delay = part.hedge_delay + farther_by(round_trip, part.round_trip);
             let probing = async move {

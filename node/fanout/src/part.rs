@@ -4,8 +4,8 @@ use super::cover::{Part, within};
 use super::eject::is_blamed;
 use super::hedge::{Attempt, GiveUp, Hedge, Next};
 use super::outcomes::Sent;
-use super::{Answer, Fanout, Question, Tally, Topic};
-use beam_remote::view::Views;
+use super::untyped::{AnyQuestion, Results};
+use super::{Fanout, Question, Tally, Topic};
 use beam_wire::failure::Panics;
 use beam_wire::resilience::Outcome;
 use beam_wire::{CallError, Code, Name, Range};
@@ -21,9 +21,9 @@ use tokio::sync::Notify;
 const REFUSED_MAX: u32 = 2;
 
 /// One question under way.
-pub(super) struct Asked<'a, V, Q> {
-    pub fanout: &'a Fanout<V>,
-    pub q: &'a Q,
+pub(super) struct Asked<'a> {
+    pub fanout: &'a Fanout,
+    pub q: &'a dyn AnyQuestion,
     pub topic: Topic<'a>,
     pub tally: &'a Tally,
     pub deadline: Duration,
@@ -52,17 +52,17 @@ impl Failed {
 }
 
 /// What happens to an attempt.
-pub(super) enum Event<F> {
-    Chunk(Vec<F>),
+pub(super) enum Event {
+    Chunk(Results),
     End,
     Failed(Failed),
 }
 
 /// Events with the number of their attempt.
-pub(super) type Events<'a, F> = BoxStream<'a, (usize, Event<F>)>;
+pub(super) type Events<'a> = BoxStream<'a, (usize, Event)>;
 
-impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
-    pub fn new(fanout: &'a Fanout<V>, q: &'a Q, tally: &'a Tally, deadline: Duration) -> Asked<'a, V, Q> {
+impl<'a> Asked<'a> {
+    pub fn new(fanout: &'a Fanout, q: &'a dyn AnyQuestion, tally: &'a Tally, deadline: Duration) -> Asked<'a> {
         Asked {
             fanout,
             q,
@@ -80,9 +80,9 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
         self.q.exposure().map_or(&self.panics, |exposure| &exposure.panics)
     }
 
-    pub async fn answer(&self) -> Result<Answer<Q::Found>, CallError> {
+    pub async fn answer(&self) -> Result<(Results, bool), CallError> {
         let found = self.all_parts().await.map_err(|failed| failed.error)?;
-        Ok(Answer { found, complete: !self.is_enough() })
+        Ok((found, !self.is_enough()))
     }
 
     pub fn now(&self) -> Duration {
@@ -93,7 +93,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
         self.found.load(Ordering::Relaxed) > self.q.limit()
     }
 
-    async fn all_parts(&self) -> Result<Vec<Q::Found>, Failed> {
+    async fn all_parts(&self) -> Result<Results, Failed> {
         let (wanted, none) = (self.topic.wanted, &BTreeSet::new());
         // The views for all parts are chosen together. A view that fails later is replaced for its part alone.
         let assigned = self.assign(wanted, none, &self.fanout.health().ejector);
@@ -111,7 +111,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
             }
             self.part(wanted, Some(p), none, true).await
         });
-        Ok(try_join_all(asked).await?.into_iter().flatten().collect())
+        Ok(Results::concat(try_join_all(asked).await?))
     }
 
     /// The answer for one part: first from the view that was chosen for it, then from others as the hedge decides, but never from those in
@@ -123,11 +123,11 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
         mut chosen: Option<Part>,
         avoid: &BTreeSet<Name>,
         whole: bool,
-    ) -> Result<Vec<Q::Found>, Failed> {
+    ) -> Result<Results, Failed> {
         let mut hedge = if whole { Hedge::new(self.deadline) } else { Hedge::within(self.deadline) };
         avoid.iter().for_each(|view| hedge.avoid(view.clone()));
-        let mut events: SelectAll<Events<'_, Q::Found>> = SelectAll::new();
-        let mut found: Vec<Vec<Q::Found>> = Vec::new();
+        let mut events: SelectAll<Events<'_>> = SelectAll::new();
+        let mut found: Vec<Results> = Vec::new();
         let mut sent: Vec<Sent> = Vec::new();
         let mut counted = 0;
         let mut refused = 0;
@@ -156,7 +156,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
             let wake = match next {
                 Next::Send { attempt, parts, hedge: is_hedge } => {
                     debug_assert_eq!(attempt, found.len());
-                    found.push(Vec::new());
+                    found.push(Results::default());
                     sent.push(Sent::new(&parts, self.now()));
                     events.push(self.send(attempt, parts, wanted, &hedge, is_hedge));
                     continue;
@@ -170,7 +170,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
             last_error = last_error.or_else(|| uncovered.map(|error| Failed::new(None, error)));
             let event = tokio::select! {
                 biased;
-                () = &mut enough => return Ok(found.into_iter().max_by_key(Vec::len).unwrap_or_default()),
+                () = &mut enough => return Ok(found.into_iter().max_by_key(Results::len).unwrap_or_default()),
                 event = events.next(), if !events.is_empty() => event,
                 () = self.fanout.env.sleep_until(wake) => None,
             };
@@ -206,7 +206,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
                     if failed.incomplete && sent[number].is_one_view() {
                         incomplete.push(number);
                     } else {
-                        found[number] = Vec::new();
+                        found[number] = Results::default();
                     }
                     only_incomplete &= failed.incomplete;
                     let is_last = whole && only_incomplete && hedge.running().next().is_none();
@@ -226,13 +226,13 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
                 None => {}
             }
             if whole {
-                self.count(&mut counted, found.iter().map(Vec::len).max().unwrap_or_default());
+                self.count(&mut counted, found.iter().map(Results::len).max().unwrap_or_default());
             }
         }
     }
 
     /// Records a failure of each view whose answer lacked what another one has found.
-    fn blame_incomplete(&self, incomplete: &[usize], answer: usize, found: &[Vec<Q::Found>], sent: &[Sent]) {
+    fn blame_incomplete(&self, incomplete: &[usize], answer: usize, found: &[Results], sent: &[Sent]) {
         let blamed = incomplete.iter().filter(|number| found[**number].len() < found[answer].len());
         blamed.for_each(|number| self.record(&sent[*number], Outcome::Failed));
     }

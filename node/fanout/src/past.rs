@@ -4,6 +4,7 @@ use crate::{Fanout, Question, Tally, Topic, position};
 use async_fn_stream::try_fn_stream;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Size;
+use beam_wire::message::Kind;
 use beam_wire::message::view::{
     Changed, DifferenceChunk, Effects, EntryEffect, MarkKey, Marks, Span, ViewDifference, ViewEffects, ViewMarks,
 };
@@ -19,10 +20,10 @@ const KEPT_FROM_WITHIN: Duration = Duration::from_secs(1);
 /// The changes of a difference in ascending order, page by page. Any page may be empty.
 pub type ChangePages<'a> = BoxStream<'a, Result<Vec<Changed>, CallError>>;
 
-impl<V: Views> Fanout<V> {
+impl Fanout {
     /// Whether all views answer these questions. Those of older releases do not.
     pub fn knows_past(&self) -> bool {
-        self.views.table().iter().all(|view| view.record.lists_changes())
+        self.all_support(Kind::ViewDifference)
     }
 
     /// The facts that only one end of a span has: the inserted ones, the deleted ones, or both. Each page may take `idle`.
@@ -68,7 +69,7 @@ impl<V: Views> Fanout<V> {
     /// can tell, that is the very first.
     pub async fn kept_from(&self, keep: Option<Duration>) -> Option<LogIndex> {
         let table = self.views.table();
-        let keep = keep.filter(|_| table.is_empty() || table.iter().any(|view| view.record.lists_changes()))?;
+        let keep = keep.filter(|_| table.is_empty() || table.iter().any(|view| view.supports(Kind::ViewDifference)))?;
         let Ok(at) = position::covered(table.iter()) else { return Some(LogIndex(0)) };
         match self.marks(at, MarkKey::AgeMs(keep.as_millis() as u64), self.env.now() + KEPT_FROM_WITHIN).await {
             Ok(Marks { before, after }) => before.or(after).map(|mark| mark.index),
@@ -127,7 +128,7 @@ impl Question for ViewMarks {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        view.record.lists_changes()
+        view.supports(Kind::ViewDifference)
     }
 
     fn request(&self, _: Range) -> ViewMarks {

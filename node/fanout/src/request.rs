@@ -4,14 +4,15 @@ use super::Question;
 use super::cover::{Part, within};
 use super::hedge::Hedge;
 use super::part::{Asked, Event, Events, Failed};
+use super::untyped::{Request, Results};
 use async_fn_stream::fn_stream;
 use beam_remote::view::{Asking, Views};
-use beam_wire::{CallError, Code, Name, Range, codec};
+use beam_wire::{CallError, Code, Name, Range};
 use futures::future::{BoxFuture, try_join_all};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use std::collections::BTreeSet;
 
-impl<V: Views, Q: Question> Asked<'_, V, Q> {
+impl Asked<'_> {
     /// Sends the requests of one attempt.
     pub(super) fn send<'b>(
         &'b self,
@@ -20,7 +21,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         wanted: &'b [Range],
         hedge: &Hedge,
         is_hedge: bool,
-    ) -> Events<'b, Q::Found> {
+    ) -> Events<'b> {
         if let [part] = &parts[..] {
             self.tally.add(1, is_hedge);
             self.fanout.total.add(1, is_hedge);
@@ -47,7 +48,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         })
         .flat_map(move |answers| {
             let events = match answers {
-                Ok(answers) => vec![Event::Chunk(answers.into_iter().flatten().collect()), Event::End],
+                Ok(answers) => vec![Event::Chunk(Results::concat(answers)), Event::End],
                 Err(failed) => vec![Event::Failed(failed)],
             };
             stream::iter(events.into_iter().map(move |event| (attempt, event)))
@@ -56,7 +57,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
     }
 
     /// One request to one view, which waits for a place if it carries the text of a query.
-    fn exposed_request(&self, part: Part, is_hedge: bool, is_first: bool) -> BoxStream<'_, Event<Q::Found>> {
+    fn exposed_request(&self, part: Part, is_hedge: bool, is_first: bool) -> BoxStream<'_, Event> {
         let Some(exposure) = self.q.exposure() else { return self.request(part, is_hedge) };
         Box::pin(fn_stream(move |out| async move {
             let pass = match exposure.enter(&part.view, || is_first && self.q.is_harmless()).await {
@@ -75,33 +76,31 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
     }
 
     /// One request to one view.
-    fn request(&self, part: Part, is_hedge: bool) -> BoxStream<'_, Event<Q::Found>> {
+    fn request(&self, part: Part, is_hedge: bool) -> BoxStream<'_, Event> {
         let Some(view) = self.fanout.views.find(&part.view) else {
             let error = CallError::elsewhere(Code::Unavailable, format!("{} is no longer connected", part.view));
             return stream::iter([Event::Failed(Failed::new(Some(part.view), error))]).boxed();
         };
-        let request = self.q.request(part.range);
+        let Request { encoded, expected, take } = self.q.request(part.range);
         let deadline = self.fanout.started + self.deadline;
         let asking = if part.behind > 0 { Asking::Behind } else { self.topic.asking };
-        // Replies refer to the request by numbers.
-        let replies = self.fanout.views.call(&view, asking, request.clone(), deadline);
+        let replies = self.fanout.views.call_encoded(&view, asking, encoded, deadline);
         let mut found = 0;
         self.tally.add_traffic(&view, || (1, is_hedge.into(), 0));
         replies
-            .inspect_ok(move |reply| self.tally.add_traffic(&view, || (0, 0, codec::encode(reply).len() as u64)))
+            .inspect_ok(move |reply| self.tally.add_traffic(&view, || (0, 0, reply.len() as u64)))
             .map(Some)
             .chain(stream::iter([None]))
             .map(move |reply| {
                 let view = Some(part.view.clone());
-                match reply.map(|reply| reply.and_then(|reply| self.q.take(&request, reply))) {
-                    Some(Ok(mut chunk)) => {
-                        chunk.iter_mut().for_each(|found| self.q.came_from(&part.view, found));
+                match reply.map(|reply| reply.and_then(|reply| take(&part.view, &reply))) {
+                    Some(Ok(chunk)) => {
                         found += chunk.len();
                         Event::Chunk(chunk)
                     }
                     Some(Err(error)) => Event::Failed(Failed::new(view, self.panics().count(error))),
-                    None if found < self.q.expects(&request) => {
-                        let message = format!("the view found {found} of {}", self.q.expects(&request));
+                    None if found < expected => {
+                        let message = format!("the view found {found} of {expected}");
                         let error = CallError::elsewhere(Code::Internal, message);
                         Event::Failed(Failed { view, error, incomplete: true })
                     }

@@ -4,15 +4,17 @@ use super::*;
 use crate::lookup::{Estimates, HarmlessPieces, Lookups, TermCache};
 use beam_engine::Source;
 use beam_remote::testing::view;
+use beam_remote::view::EncodedReplies;
 use beam_remote::view::{Record, View, Waiting};
 use beam_wire::env::UdpSockets;
 use beam_wire::env::sim::SimDns;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::Kind;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::{LookupChunk, TermsChunk, ViewLookup, ViewTerms};
 use beam_wire::{Code, Epoch, Fact, LogIndex, Term, TermId, codec};
 use futures::future::BoxFuture;
-use futures::stream::{self, BoxStream, StreamExt};
+use futures::stream::{self, StreamExt};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -97,13 +99,7 @@ impl Views for FakeViews {
         Box::pin(std::future::pending())
     }
 
-    fn call<C: Call>(
-        &self,
-        view: &View,
-        asking: Asking,
-        request: C,
-        _: Instant,
-    ) -> BoxStream<'static, Result<C::Reply, CallError>> {
+    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, _: Instant) -> EncodedReplies {
         let behavior = self.shared.fakes.lock().unwrap()[&view.node].behavior.clone();
         self.shared.asked.lock().unwrap().push(view.node.to_string());
         let mut waiting = Waiting::start(&self.env, view, asking);
@@ -114,7 +110,7 @@ impl Views for FakeViews {
                 Behavior::AnswersAfter(delay) => {
                     env.sleep(delay).await;
                     waiting.answered();
-                    Ok(shared.answer::<C>(&request))
+                    Ok(shared.answer(&request))
                 }
                 Behavior::LacksTerms => {
                     env.sleep(ms(2)).await;
@@ -134,7 +130,7 @@ impl Views for FakeViews {
         stream::once(answer)
             .flat_map(|answer| {
                 stream::iter(match answer {
-                    Ok(replies) => replies.into_iter().map(Ok).collect(),
+                    Ok(replies) => replies.into_iter().map(|reply| Ok(reply.into())).collect(),
                     Err(error) => vec![Err(error)],
                 })
             })
@@ -163,10 +159,10 @@ impl Drop for Running {
 }
 
 impl Shared {
-    fn answer<C: Call>(&self, request: &C) -> Vec<C::Reply> {
-        let replies: Vec<Vec<u8>> = match C::KIND {
+    fn answer(&self, request: &Encoded) -> Vec<Vec<u8>> {
+        match request.kind {
             Kind::ViewLookup => {
-                let ViewLookup { space, range, patterns, .. } = codec::decode(&codec::encode(request)).unwrap();
+                let ViewLookup { space, range, patterns, .. } = request.decode().unwrap();
                 let here = self.facts.iter().filter(|f| range.contains(f.point(space)));
                 let found = here.flat_map(|fact| {
                     let numbers = (0..patterns.len()).filter(|i| patterns[*i].matches(fact));
@@ -175,13 +171,12 @@ impl Shared {
                 found.map(|chunk| codec::encode(&chunk)).collect()
             }
             Kind::ViewTerms => {
-                let ViewTerms { ids, .. } = codec::decode(&codec::encode(request)).unwrap();
+                let ViewTerms { ids, .. } = request.decode().unwrap();
                 let known = ids.iter().enumerate().filter_map(|(i, id)| Some((i as u32, self.terms.get(id)?.clone())));
                 vec![codec::encode(&TermsChunk { terms: known.collect() })]
             }
             other => panic!("{other:?} is not asked here"),
-        };
-        replies.iter().map(|bytes| codec::decode(bytes).unwrap()).collect()
+        }
     }
 }
 
@@ -214,7 +209,7 @@ fn pattern(subject: Option<&str>, predicate: Option<&str>, object: Option<&str>)
 
 struct Asker {
     views: FakeViews,
-    fanout: Fanout<FakeViews>,
+    fanout: Fanout,
     terms: TermCache,
     estimates: Estimates,
     harmless: HarmlessPieces,
@@ -232,17 +227,17 @@ impl Asker {
         }
     }
 
-    fn source(&self) -> Lookups<'_, FakeViews> {
+    fn source(&self) -> Lookups<'_> {
         let deadline = self.views.env.now() + ms(20_000);
         Lookups {
             fanout: &self.fanout,
             terms: &self.terms,
             at: AT,
             estimates: &self.estimates,
-            runs_pieces: false,
             deadline,
             memory_bytes_max: beam_engine::MEMORY_BYTES,
             tally: Tally::default(),
+            runs_fragments: false,
             exposure: None,
             harmless: &self.harmless,
         }

@@ -24,7 +24,6 @@ use beam_wire::command::Stamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
 use beam_wire::ids::{LogIndex, Name};
-use beam_wire::message::Call;
 use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals};
 use beam_wire::quic::Handle;
 use futures::StreamExt;
@@ -58,26 +57,8 @@ pub(super) struct Appends {
 }
 
 /// Serves one stream of appends.
-pub(super) async fn append(appends: &Appends, call: Handle<LogAppend>) -> Result<(), CallError> {
-    serve(appends, call.request.clone(), call, |appended| appended).await
-}
-
-/// The same with the newest mark. This node has the entries up to an answer, unless the leader has given that, with a mark of its own.
-pub(super) async fn append_marked(appends: &Appends, call: Handle<LogAppendMarked>) -> Result<(), CallError> {
-    let newest_mark = || LogIndex(appends.readiness.store.newest_mark().max(appends.queue.mark_of_leaders()));
-    serve(appends, call.request.append.clone(), call, |appended| AppendedMarked {
-        appended,
-        newest_mark: newest_mark(),
-    })
-    .await
-}
-
-async fn serve<C: Call<Item = Proposals>>(
-    appends: &Appends,
-    LogAppend { epoch, forwarded }: LogAppend,
-    mut call: Handle<C>,
-    reply: impl Fn(Appended) -> C::Reply,
-) -> Result<(), CallError> {
+pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>) -> Result<(), CallError> {
+    let LogAppend { epoch, forwarded } = call.request.append;
     let Appends { group, readiness, queue, .. } = appends;
     readiness.check_epoch(epoch)?;
     if forwarded && !call.peer.identity.has_role(Role::Log) {
@@ -100,7 +81,9 @@ async fn serve<C: Call<Item = Proposals>>(
                     pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
                 }
                 let epoch = readiness.epoch()?;
-                call.reply(&reply(Appended { epoch, indexes })).await?;
+                // This node has the entries up to an answer, unless the leader has given that, with a mark of its own.
+                let newest_mark = LogIndex(readiness.store.newest_mark().max(queue.mark_of_leaders()));
+                call.reply(&AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }).await?;
             }
             item = call.item(), if reads => match item? {
                 None => more = false,

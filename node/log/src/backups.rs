@@ -10,9 +10,9 @@ use super::readiness::Readiness;
 use crate::storage::marker_file::MarkerFile;
 use beam_disk::Disk;
 use beam_wire::env::{Env, Watched};
-use beam_wire::message::backup::{BackupReport, Backups, LogBackupNote, LogBackups};
+use beam_wire::message::backup::BackupReport;
 use beam_wire::message::log::{Place, shared_up_to};
-use beam_wire::message::ownership::{DetailedBackups, LogBackupUpdate, Ownership, WriterActivity};
+use beam_wire::message::ownership::{DetailedBackups, LogBackupDetails, LogBackupUpdate, Ownership, WriterActivity};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, LogIndex, Timestamp, Version};
 use serde::de::DeserializeOwned;
@@ -58,29 +58,12 @@ impl KnownBackups {
         KnownBackups { env: env.clone(), disk, opened: env.now(), known, saved: Mutex::new(env.now()) }
     }
 
-    /// Answers [`LogBackups`].
-    pub async fn get(&self, readiness: &Readiness, request: &LogBackups) -> Result<Backups, CallError> {
+    /// Answers [`LogBackupDetails`].
+    pub async fn get(&self, readiness: &Readiness, request: &LogBackupDetails) -> Result<DetailedBackups, CallError> {
         if let Some(version) = request.archived {
             self.until_archived(readiness, version).await?;
         }
-        Ok(self.details(readiness).into())
-    }
-
-    /// Answers [`LogBackupNote`].
-    pub async fn note(&self, places: &Places, note: LogBackupNote) -> Result<Backups, CallError> {
-        let before = self.details(&places.readiness);
-        match note {
-            LogBackupNote::Report(report) => self.report(places, report, None, WriterActivity::default()).await?,
-            LogBackupNote::Drill(url, drill) => {
-                self.known.update(|table| table.reports.get_mut(&url).map(|known| known.note_drill(drill)));
-                self.save(Save::Now).await?;
-            }
-            LogBackupNote::Forget(url) => {
-                self.known.update(|table| table.forget(&url));
-                self.save(Save::Now).await?;
-            }
-        }
-        Ok(before.into())
+        Ok(self.details(readiness))
     }
 
     /// Answers [`LogBackupUpdate`].
@@ -89,6 +72,14 @@ impl KnownBackups {
         match update {
             LogBackupUpdate::Report(report, place, activity) => self.report(places, report, place, activity).await?,
             LogBackupUpdate::Ownership(url, ownership) => self.adopt(&places.readiness, url, ownership).await?,
+            LogBackupUpdate::Drill(url, drill) => {
+                self.known.update(|table| table.reports.get_mut(&url).map(|known| known.note_drill(drill)));
+                self.save(Save::Now).await?;
+            }
+            LogBackupUpdate::Forget(url) => {
+                self.known.update(|table| table.forget(&url));
+                self.save(Save::Now).await?;
+            }
         }
         Ok(before)
     }

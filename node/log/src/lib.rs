@@ -67,7 +67,6 @@ pub use time::is_setback;
 use beam_disk::Disk;
 use beam_wire::env::Env;
 use beam_wire::error::CallError;
-use beam_wire::message::Kind;
 use beam_wire::message::log::{LogInfoReply, LogStatusReply};
 use beam_wire::quic::directory::Directory;
 use beam_wire::quic::{Incoming, Peers};
@@ -101,27 +100,6 @@ impl LogRole {
             env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
             Ok(Arc::new(Self { log: Arc::new(log) }))
         })
-    }
-
-    /// Whether this role answers calls of a kind.
-    pub fn answers(kind: Kind) -> bool {
-        use Kind::*;
-        let raft = matches!(kind, LogWitness | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
-        let proves = matches!(kind, LogFollow | LogProve | LogPlace);
-        raft || proves
-            || kind == LogSeal
-            || matches!(
-                kind,
-                LogAppend
-                    | LogAppendMarked
-                    | LogRead
-                    | LogTail
-                    | LogInfo
-                    | LogDiscard
-                    | LogStatus
-                    | LogChange
-                    | LogRecover
-            )
     }
 
     pub fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

@@ -5,8 +5,7 @@ use crate::storage::store::LogStore;
 use crate::types::{EntryContent, content, leader_of};
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::LogIndex;
-use beam_wire::message::Call;
-use beam_wire::message::log::{Entries, Followed, LeaderId, LogFollow, LogRead};
+use beam_wire::message::log::{Entries, Followed, LeaderId, LogFollow};
 use beam_wire::probe;
 use beam_wire::quic::Handle;
 use futures::FutureExt;
@@ -27,27 +26,9 @@ const FRAME_ENTRIES_MAX: u64 = 4096;
 /// quorum it then gets the entries up to its place: a view needs those to answer for the version that it has.
 const PROOF_WITHIN: Duration = Duration::from_secs(1);
 
-/// Serves a reader that gives an epoch at most.
-pub(super) async fn read(places: &Places, call: Handle<LogRead>) -> Result<(), CallError> {
-    let request = LogFollow { read: call.request.clone(), place: None };
-    stream(places, request, call, |followed| followed.entries).await
-}
-
-/// Serves a reader that proves its place.
-pub(super) async fn follow(places: &Places, call: Handle<LogFollow>) -> Result<(), CallError> {
-    stream(places, call.request.clone(), call, |followed| followed).await
-}
-
 /// Serves one stream of entries.
-async fn stream<C: Call>(
-    places: &Places,
-    LogFollow { read, place }: LogFollow,
-    mut call: Handle<C>,
-    reply: fn(Followed) -> C::Reply,
-) -> Result<(), CallError>
-where
-    C::Reply: Sync,
-{
+pub(super) async fn follow(places: &Places, mut call: Handle<LogFollow>) -> Result<(), CallError> {
+    let LogFollow { read, place } = call.request.clone();
     let Places { group, readiness, identity, commits, .. } = places;
     let proof = async {
         match place {
@@ -75,7 +56,7 @@ where
             next = LogIndex(next.0 + entries.len() as u64);
             sent = Some(log);
             let entries = Entries { epoch, committed, first, entries };
-            call.reply(&reply(Followed { entries, log, leader: Some(leader) })).await?;
+            call.reply(&Followed { entries, log, leader: Some(leader) }).await?;
             continue;
         }
         if !read.follow && (unproved.is_none() || next > committed) {
@@ -86,7 +67,7 @@ where
             check_first(store, next)?;
             sent = Some(log);
             let entries = Entries { epoch, committed, first, entries: Vec::new() };
-            call.reply(&reply(Followed { entries, log, leader: None })).await?;
+            call.reply(&Followed { entries, log, leader: None }).await?;
         }
         let stopped = |_| CallError::elsewhere(Code::Unavailable, "this log node has stopped");
         tokio::select! { biased;

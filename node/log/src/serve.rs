@@ -6,7 +6,6 @@ use crate::membership::change;
 use crate::recovery::recover;
 use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
-use beam_wire::message::backup::{LogBackupNote, LogBackups};
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
@@ -15,15 +14,9 @@ use openraft::async_runtime::WatchSender;
 /// Large futures are boxed: otherwise each heartbeat would allocate and copy as much as the largest of them.
 pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
     match call.kind {
-        Kind::LogAppendMarked => Box::pin(append::append_marked(&log.appends(), call.open()?)).await,
-        Kind::LogAppend => Box::pin(append::append(&log.appends(), call.open()?)).await,
-        Kind::LogRead | Kind::LogFollow => {
-            let reading = async {
-                match call.kind {
-                    Kind::LogRead => read::read(&log.places(), call.open()?).await,
-                    _ => read::follow(&log.places(), call.open()?).await,
-                }
-            };
+        Kind::LogAppendMarked => Box::pin(append::append(&log.appends(), call.open()?)).await,
+        Kind::LogFollow => {
+            let reading = async { read::follow(&log.places(), call.open()?).await };
             tokio::select! { biased;
                 removed = log.readiness.removed.refusal(&log.group.options.node) => Err(removed),
                 read = Box::pin(reading) => read,
@@ -62,23 +55,14 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let stamps = Box::pin(time::stamps(&log.readiness, &call.request)).await?;
             call.reply(&stamps).await
         }
-        Kind::LogBackups => {
-            let mut call: Handle<LogBackups> = call.open()?;
-            let known = Box::pin(log.backups.get(&log.readiness, &call.request)).await?;
-            call.reply(&known).await
-        }
         Kind::LogBackupDetails => {
             let mut call: Handle<LogBackupDetails> = call.open()?;
-            call.reply(&log.backups.details(&log.readiness)).await
+            let known = Box::pin(log.backups.get(&log.readiness, &call.request)).await?;
+            call.reply(&known).await
         }
         Kind::LogBackupUpdate => {
             let mut call: Handle<LogBackupUpdate> = call.open()?;
             let before = Box::pin(log.backups.update(&log.places(), call.request.clone())).await?;
-            call.reply(&before).await
-        }
-        Kind::LogBackupNote => {
-            let mut call: Handle<LogBackupNote> = call.open()?;
-            let before = Box::pin(log.backups.note(&log.places(), call.request.clone())).await?;
             call.reply(&before).await
         }
         Kind::LogStatus => {

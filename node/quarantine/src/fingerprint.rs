@@ -7,7 +7,7 @@
 use super::running::beginning_bytes;
 use beam_wire::codec;
 use beam_wire::message::contain::QueryText;
-use beam_wire::message::options::{Purpose, RequestOptions};
+use beam_wire::message::request::{ApiModify, QueryBody, QueryOptions};
 use beam_wire::message::scope::Scope;
 use beam_wire::own::is_own_statement;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -15,26 +15,40 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 /// The fingerprints of [Beam's own statements](beam_wire::own) have these bits, which their fragments carry to views.
 const OWN: u64 = 0xffff_ffff << 32;
 
-/// The fingerprint and the beginning of a request.
-pub fn request_text(text: &str, scope: &Scope, options: &RequestOptions) -> QueryText {
-    let graphs = (&scope.dataset, &scope.read, &scope.write);
-    let choices = (options.union_default_graph, options.infer, options.purpose);
-    let is_plain = matches!((graphs, choices), ((None, None, None), (None, None, Purpose::Answer)));
-
-    // A plain request has the hash of its text, as in the lists that earlier releases have stored.
-    let mut fingerprint = xxh3_64(text.as_bytes());
-    if !is_plain {
-        fingerprint = xxh3_64_with_seed(&codec::encode(&(graphs, choices)), fingerprint);
-    }
-    if is_own_statement(text) {
-        fingerprint |= OWN;
-    }
-    QueryText { fingerprint, beginning: text[..beginning_bytes(text)].to_owned() }
+/// The fingerprint and the beginning of a query.
+pub fn request_text(body: &QueryBody, options: &QueryOptions) -> QueryText {
+    let choices = [options.union_default_graph, options.infer];
+    let hash = hash(body.content(), &options.scope, choices);
+    let fingerprint = match body {
+        QueryBody::Sparql(_) => hash,
+        QueryBody::Validate(validation) => xxh3_64_with_seed(&codec::encode(&validation.graph), hash),
+        QueryBody::ValidateTemplate(_) => xxh3_64_with_seed(b"template", hash),
+        QueryBody::CheckAxioms => hash | OWN,
+    };
+    with_beginning(fingerprint, body.label())
 }
 
-/// The same for a text without a scope or options.
+/// The same for an update.
+pub fn update_text(ApiModify { sparql, options, .. }: &ApiModify) -> QueryText {
+    with_beginning(hash(sparql.as_bytes(), &options.scope, [options.union_default_graph, options.infer]), sparql)
+}
+
+/// The same for a text without options.
 pub fn query_text(text: &str) -> QueryText {
-    request_text(text, &Scope::default(), &RequestOptions::default())
+    with_beginning(xxh3_64(text.as_bytes()), text)
+}
+
+/// A plain request has the hash of its text, as in the lists that version 0.1.0 has stored.
+fn hash(content: &[u8], scope: &Scope, choices: [Option<bool>; 2]) -> u64 {
+    match (&scope.dataset, &scope.read, &scope.write, choices) {
+        (None, None, None, [None, None]) => xxh3_64(content),
+        options => xxh3_64_with_seed(&codec::encode(&options), xxh3_64(content)),
+    }
+}
+
+fn with_beginning(hash: u64, text: &str) -> QueryText {
+    let fingerprint = if is_own_statement(text) { hash | OWN } else { hash };
+    QueryText { fingerprint, beginning: text[..beginning_bytes(text)].to_owned() }
 }
 
 /// Whether a fingerprint is that of one of Beam's own statements.
@@ -50,22 +64,23 @@ mod tests {
 
     const TEXT: &str = "ASK { ?s ?p ?o }";
 
-    fn fingerprint_with(change: fn(&mut Scope, &mut RequestOptions)) -> u64 {
-        let (mut scope, mut options) = Default::default();
-        change(&mut scope, &mut options);
-        request_text(TEXT, &scope, &options).fingerprint
+    fn fingerprint_with(change: fn(&mut QueryBody, &mut QueryOptions)) -> u64 {
+        let mut body = QueryBody::Sparql(TEXT.into());
+        let mut options = QueryOptions::default();
+        change(&mut body, &mut options);
+        request_text(&body, &options).fingerprint
     }
 
     #[test]
     fn other_work_has_another_fingerprint() {
         let all = [
-            fingerprint_with(|scope, _| scope.memory_bytes = Some(1)),
-            fingerprint_with(|scope, _| scope.dataset = Some(Default::default())),
-            fingerprint_with(|scope, _| scope.read = Some(Default::default())),
-            fingerprint_with(|scope, _| scope.write = Some(Default::default())),
+            fingerprint_with(|_, options| options.scope.memory_bytes = Some(1)),
+            fingerprint_with(|_, options| options.scope.dataset = Some(Default::default())),
+            fingerprint_with(|_, options| options.scope.read = Some(Default::default())),
+            fingerprint_with(|_, options| options.scope.write = Some(Default::default())),
             fingerprint_with(|_, options| options.infer = Some(true)),
             fingerprint_with(|_, options| options.union_default_graph = Some(true)),
-            fingerprint_with(|_, options| options.purpose = Purpose::CheckAxioms),
+            fingerprint_with(|body, _| *body = QueryBody::ValidateTemplate(TEXT.into())),
         ];
         assert_eq!(all[0], xxh3_64(TEXT.as_bytes()));
         assert_eq!(BTreeSet::from(all).len(), all.len());

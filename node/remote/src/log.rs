@@ -9,7 +9,6 @@ mod append;
 mod ask;
 mod backups;
 mod contact;
-mod frames;
 mod nodes;
 pub mod pipeline;
 mod read;
@@ -32,6 +31,7 @@ use beam_wire::message::log::{
 use beam_wire::quic::Peers;
 use beam_wire::quic::directory::{Directory, NodeAddress};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use nodes::LogNodes;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -108,8 +108,8 @@ impl RemoteLog {
     }
 
     /// The newest version: with everything that was acknowledged before if `linearizable`, else as one log node knows it.
-    pub async fn tail(&self, linearizable: bool, deadline: Instant) -> Result<Version, CallError> {
-        self.ask_tail(&LogTail { linearizable, forwarded: false }, deadline).await
+    pub fn tail(&self, linearizable: bool, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
+        Box::pin(async move { self.ask_tail(&LogTail { linearizable, forwarded: false }, deadline).await })
     }
 
     /// Whether a majority confirms a leader now. Each log node names the last leader that it followed, dead or alive.

@@ -20,7 +20,7 @@ use beam_remote::view::RemoteViews;
 use beam_view::storage::StoreOptions;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
-use beam_wire::message::backup::LogBackupNote;
+use beam_wire::message::ownership::LogBackupUpdate;
 use beam_wire::time::parse_duration;
 use beam_wire::{Epoch, Name};
 use indicatif::HumanBytes;
@@ -213,9 +213,9 @@ async fn prune(bucket: &Bucket, keep: Duration, discarded: &[Epoch], is_plan: bo
 
 async fn forget(url: &str, connection: &Connection) -> Result<()> {
     let (log, env) = connection.open_log().await?;
-    let answers = log.ask_all(&LogBackupNote::Forget(url.to_owned()), env.now() + ANSWER_WITHIN).await;
+    let answers = log.ask_all(&LogBackupUpdate::Forget(url.to_owned()), env.now() + ANSWER_WITHIN).await;
     let mut known = answers.iter().flat_map(|(_, before)| before).flat_map(|before| &before.backups);
-    let was_known = known.any(|backup| backup.report.url == url);
+    let was_known = known.any(|backup| backup.status.report.url == url);
     if let Some((node, Err(error))) = answers.iter().find(|(_, answer)| answer.is_err()) {
         bail!("{node} may still know the backup, so run this command again when it responds: {error}");
     }

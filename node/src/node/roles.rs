@@ -14,8 +14,10 @@ use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::NodeRequest;
 use beam_wire::message::hello::Hello;
+use beam_wire::message::kind::{Server, about};
 use beam_wire::message::metrics::{NodeMetrics, NodeMetricsReply};
 use beam_wire::message::node::{NodeKinds, NodeKindsReply};
+use beam_wire::message::support::Support;
 use beam_wire::quic::{Incoming, Peers, Service};
 use beam_wire::topology::{self, Topology};
 use beam_wire::{CallError, Code, Name};
@@ -171,66 +173,68 @@ impl Service for Roles {
         hello
     }
 
-    fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
-        let starting = || {
-            if let Some(state) = self.restoring() {
-                return state.refusal();
-            }
-            CallError::elsewhere(
-                Code::Unavailable,
-                format!("node {} is starting, or doesn't have the role for this call", self.hello.name),
-            )
-        };
-        use Kind::*;
-        let served = match call.kind {
-            Hello | ClientClaim => None,
-            NodeRevocations => {
-                let trust = self.trust.clone();
-                return async move { trust.serve(call).await }.boxed();
-            }
-            NodeConfig => self.running().config.clone().map(|checks| checks.serve(call).boxed()),
-            NodeSuspects => {
-                let (env, quarantine) = (self.env.clone(), self.guard.quarantine.clone());
-                return async move { quarantine.serve(&env, call).await }.boxed();
-            }
-            Kind::NodeRequest => {
-                let running = self.guard.running.clone();
-                let serving = async move {
-                    let mut call = call.open::<self::NodeRequest>()?;
-                    call.reply(&running.involvement(call.request.trace)).await
-                };
-                return serving.boxed();
-            }
-            Kind::NodeKinds => {
-                return async move { call.open::<self::NodeKinds>()?.reply(&NodeKindsReply::own()).await }.boxed();
-            }
-            Kind::NodeMetrics => {
-                let metrics = self.metrics();
-                return async move { call.open::<self::NodeMetrics>()?.reply(&metrics.await?).await }.boxed();
-            }
-            LogAppend | LogAppendMarked | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange
-            | LogRecover | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve
-            | LogPlace | LogWitness | LogSeal | LogClock | LogStamps | LogBackups | LogBackupNote
-            | LogBackupDetails | LogBackupUpdate => {
+    fn support(&self) -> Support {
+        Support::current()
+    }
+
+    fn serve(&self, call: Incoming) -> Serving {
+        let serving = call.into_current().and_then(|call| self.dispatch(call).ok_or_else(|| self.refusal()));
+        serving.unwrap_or_else(|error| futures::future::ready(Err(error)).boxed())
+    }
+}
+
+type Serving = BoxFuture<'static, Result<(), CallError>>;
+
+impl Roles {
+    /// None if the role for the call does not run.
+    fn dispatch(&self, call: Incoming) -> Option<Serving> {
+        match about(call.kind).server {
+            Server::Node => self.serve_for_node(call),
+            Server::Log if call.kind == Kind::LogContact => self.running().serve_log(call),
+            Server::Log => {
                 let running = self.running();
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
                 running.serve_log(call).or_else(refusal)
             }
-            LogContact => self.running().serve_log(call),
-            ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
-            | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
-            | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse | ViewPieceOf
-            | ViewFragment | ViewSample | ViewLastWrite | ViewIndexes | ViewSearch | ViewLanguages | ViewProblems
-            | ViewPlaces | ViewSave | ViewQueryWith | ViewTraverseWith | ViewDifference | ViewEffects | ViewMarks
-            | ViewErase => self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call))),
-            ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
-            | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries
-            | ApiPlace | ApiWatchFrom | ApiRetry | ApiProgress | ApiQuarantine | ApiHealth | ApiQueryWith
-            | ApiExplainWith | ApiUpdateWith | ApiAddPrefixes | ApiVersion | ApiTransactFor | ApiVersionAt
-            | ApiPast | ApiHistory | ApiDifference | ApiRevert | ApiBackups | ApiBackupDetails | ApiIndexes => {
-                self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
+            Server::View => self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call))),
+            Server::Api(_) => self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call))),
+            Server::Client | Server::Translated => None,
+        }
+    }
+
+    fn serve_for_node(&self, call: Incoming) -> Option<Serving> {
+        Some(match call.kind {
+            Kind::NodeRevocations => {
+                let trust = self.trust.clone();
+                async move { trust.serve(call).await }.boxed()
             }
-        };
-        served.unwrap_or_else(|| futures::future::ready(Err(starting())).boxed())
+            Kind::NodeConfig => self.running().config.clone()?.serve(call).boxed(),
+            Kind::NodeSuspects => {
+                let env = self.env.clone();
+                let quarantine = self.guard.quarantine.clone();
+                async move { quarantine.serve(&env, call).await }.boxed()
+            }
+            Kind::NodeRequest => {
+                let running = self.guard.running.clone();
+                Box::pin(async move {
+                    let mut call = call.open::<NodeRequest>()?;
+                    call.reply(&running.involvement(call.request.trace)).await
+                })
+            }
+            Kind::NodeKinds => async move { call.open::<NodeKinds>()?.reply(&NodeKindsReply::own()).await }.boxed(),
+            Kind::NodeMetrics => {
+                let metrics = self.metrics();
+                async move { call.open::<NodeMetrics>()?.reply(&metrics.await?).await }.boxed()
+            }
+            _ => return None,
+        })
+    }
+
+    fn refusal(&self) -> CallError {
+        if let Some(state) = self.restoring() {
+            return state.refusal();
+        }
+        let message = format!("node {} is starting, or doesn't have the role for this call", self.hello.name);
+        CallError::elsewhere(Code::Unavailable, message)
     }
 }

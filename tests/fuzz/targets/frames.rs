@@ -4,7 +4,8 @@
 
 use beam_fuzz::Limits;
 use beam_wire::command::Command;
-use beam_wire::message::{Call, Kind, api, hello, history, log, metrics, node, query, raft, scope, view};
+use beam_wire::message::tagged::{Encoded, decode_request};
+use beam_wire::message::{Call, Kind, api, hello, history, log, metrics, node, query, raft, request, scope, view};
 use beam_wire::quic::fuzzing::read_frames;
 use beam_wire::{CallError, Term, TermId, codec};
 use serde::{Serialize, de::DeserializeOwned};
@@ -29,6 +30,10 @@ fn frames(bytes: &[u8]) {
 
 fn call_of_kind(kind: Kind, bytes: &[u8]) {
     let call = match kind {
+        Kind::ApiEvaluate => call::<request::ApiEvaluate>,
+        Kind::ApiPlan => call::<request::ApiPlan>,
+        Kind::ApiModify => call::<request::ApiModify>,
+        Kind::ViewEvaluate => call::<request::ViewEvaluate>,
         Kind::Hello => call::<hello::Greeting>,
         Kind::LogAppendMarked => call::<log::LogAppendMarked>,
         Kind::LogAppend => call::<log::LogAppend>,
@@ -142,6 +147,9 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
 
 fn call<C: Call>(bytes: &[u8]) {
     message::<C>(bytes);
+    if let Ok(request) = decode_request::<C>(bytes) {
+        assert!(Encoded::of(&request).decode::<C>().is_ok());
+    }
     message::<C::Item>(bytes);
     message::<C::Reply>(bytes);
 }

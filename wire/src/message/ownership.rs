@@ -3,7 +3,7 @@
 //! The bucket decides which cluster owns a backup. A writer passes that decision on to the log nodes, which keep it, show it in the
 //! status, and refuse writes if the cluster has a successor.
 
-use super::backup::{BackupReport, BackupStatus, Backups};
+use super::backup::{BackupReport, BackupStatus, Backups, DrillReport};
 use super::log::Place;
 use crate::ids::{Epoch, Version};
 use serde::{Deserialize, Serialize};
@@ -158,13 +158,19 @@ impl From<DetailedBackups> for Backups {
 
 /// Returns all that a log node knows of backups.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogBackupDetails;
+pub struct LogBackupDetails {
+    /// Wait until this version can be restored from a backup. Refused if there is no backup.
+    pub archived: Option<Version>,
+}
 
 call!(LogBackupDetails -> DetailedBackups);
 
 /// As [`LogBackupDetails`], from all log nodes that respond.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiBackupDetails;
+pub struct ApiBackupDetails {
+    /// Wait until this version can be restored from a backup. Refused if there is no backup.
+    pub archived: Option<Version>,
+}
 
 call!(ApiBackupDetails -> DetailedBackups);
 
@@ -175,6 +181,10 @@ pub enum LogBackupUpdate {
     Report(BackupReport, Option<Place>, WriterActivity),
     /// The ownership of the backup at a URL. Ignored unless it is newer than the known one, and of the log's epoch.
     Ownership(String, Ownership),
+    /// The outcome of a drill of the backup at a URL. Ignored if no writer has reported that backup.
+    Drill(String, DrillReport),
+    /// The backup at this URL has ended: truncation no longer waits for it.
+    Forget(String),
 }
 
 call!(LogBackupUpdate -> DetailedBackups);

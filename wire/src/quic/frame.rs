@@ -3,7 +3,7 @@
 //! ```text
 //! u32 length of the payload, little-endian | u8 tag | payload
 //!
-//! caller:  Open(header, request)  Item(item)*  ItemsEnd   then the stream finishes
+//! caller:  Open(header, request, options)  Item(item)*  ItemsEnd   then the stream finishes
 //! callee:  Reply(reply)*  Done | Error(error)             then the stream finishes
 //! ```
 //!
@@ -316,9 +316,18 @@ impl FrameWriter {
         put_frame(&mut self.unsent, tag, message)
     }
 
-    /// The payload of the only frame that is queued.
-    pub fn queued_payload(&self) -> &[u8] {
-        &self.unsent[HEAD_BYTES..]
+    /// Queues the first frame of a call, and returns the size of its payload.
+    pub fn push_open(&mut self, header: &CallHeader, request: &[u8]) -> Result<usize, CallError> {
+        debug_assert!(self.unsent.is_empty(), "no frame precedes the request");
+        self.push(Tag::Open, header)?;
+        let payload_bytes = self.unsent.len() - HEAD_BYTES + request.len();
+        check_request(header.kind, request, payload_bytes)?;
+
+        self.unsent[..4].copy_from_slice(&(payload_bytes as u32).to_le_bytes());
+        // The frame that ends the items usually follows.
+        self.unsent.reserve(request.len() + HEAD_BYTES);
+        self.unsent.extend_from_slice(request);
+        Ok(payload_bytes)
     }
 
     /// Queues a frame whose payload is encoded already, and within the limit of its size.

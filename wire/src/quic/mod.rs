@@ -10,7 +10,7 @@
 //! - no call is served before the certificate, cluster, name, datacenter and roles of the peer were checked, and none that
 //!   [`crate::message::allow`] does not permit;
 //! - a connection to a named node requires a certificate for that name, whatever DNS returned;
-//! - lengths are checked before memory is allocated, and trailing bytes are rejected;
+//! - lengths are checked before memory is allocated, and nothing but its options may follow a request;
 //! - a partial request is never taken for a complete one;
 //! - a connection is closed within a minute after the certificate of either side has expired, and at once when that of the peer
 //!   is revoked or its root is no longer trusted;
@@ -29,6 +29,8 @@ pub mod peer;
 pub mod peers;
 pub mod serve;
 mod stream;
+#[doc(hidden)]
+pub mod untyped;
 
 pub use call::{CallOptions, Caller, ItemWriter, ReplyReader};
 #[allow(deprecated, reason = "released programs use the old name")]

@@ -2,15 +2,22 @@
 
 use super::Lane;
 use super::call::{CallOptions, Caller};
-use super::frame::{FrameError, TraceContext, reason};
+use super::frame::{FrameError, reason};
 use super::peers::Lifetime;
 use super::stream::{Input, Output};
+use super::untyped::{self, AfterRequest, Items, Replies};
+use crate::codec;
 use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::identity::Identity;
 use crate::message::Call;
 use crate::message::hello::Hello;
+use crate::message::support::Support;
+use crate::message::tagged::Encoded;
+use crate::released::to_supported;
+use bytes::Bytes;
 use futures::TryFutureExt;
+use futures::future::BoxFuture;
 use quinn::{Connection, ConnectionError};
 use rustls::pki_types::CertificateDer;
 use std::net::SocketAddr;
@@ -44,14 +51,29 @@ pub struct Peer {
     env: Env,
     connection: Connection,
     info: Arc<PeerInfo>,
+    support: Arc<Support>,
     lifetime: Arc<Lifetime>,
     /// The connection leads back to this endpoint.
     pub(super) is_self: bool,
 }
 
 impl Peer {
-    pub(super) fn new(env: Env, connection: Connection, info: PeerInfo, lifetime: Lifetime, is_self: bool) -> Self {
-        Self { env, connection, info: Arc::new(info), lifetime: Arc::new(lifetime), is_self }
+    pub(super) fn new(
+        env: Env,
+        connection: Connection,
+        info: PeerInfo,
+        support: Support,
+        lifetime: Lifetime,
+        is_self: bool,
+    ) -> Self {
+        Self {
+            env,
+            connection,
+            info: Arc::new(info),
+            support: Arc::new(support),
+            lifetime: Arc::new(lifetime),
+            is_self,
+        }
     }
 
     pub(super) fn lifetime(&self) -> &Lifetime {
@@ -61,6 +83,12 @@ impl Peer {
     /// The identity and address of the peer.
     pub fn info(&self) -> &PeerInfo {
         &self.info
+    }
+
+    /// The calls and options that the peer serves.
+    #[doc(hidden)]
+    pub fn support(&self) -> &Arc<Support> {
+        &self.support
     }
 
     pub(super) fn shared_info(&self) -> &Arc<PeerInfo> {
@@ -76,19 +104,33 @@ impl Peer {
     /// # Errors
     /// If the connection is lost or the deadline is exceeded.
     pub async fn call<C: Call>(&self, request: &C, options: CallOptions) -> Result<Caller<C>, CallError> {
-        let streams = self.connection.open_bi().map_ok(|(send, receive)| (send.into(), receive.into()));
-        self.call_on(streams.map_err(FrameError::Lost), request, options).await
+        self.open(None, Encoded::of(request), Caller::<C>::after_request(), options).await.map(Caller::new)
     }
 
-    pub(super) fn call_on<C: Call>(
+    /// Starts a call without items, and returns its encoded replies.
+    #[doc(hidden)]
+    pub async fn call_encoded(&self, request: Encoded, deadline: Instant) -> Result<Replies, CallError> {
+        Ok(self.open(None, request, AfterRequest::Nothing, CallOptions { deadline: Some(deadline) }).await?.1)
+    }
+
+    /// Starts a call on streams in memory, or else on the connection.
+    pub(super) fn open(
         &self,
-        streams: impl Future<Output = Result<(Output, Input), FrameError>>,
-        request: &C,
+        in_memory: Option<(Output, Input)>,
+        request: Encoded,
+        after: AfterRequest,
         options: CallOptions,
-    ) -> impl Future<Output = Result<Caller<C>, CallError>> {
-        let new = || TraceContext { trace: self.env.random_u128(), span: 0 };
-        let trace = TraceContext::current().unwrap_or_else(new);
-        Caller::open(&self.env, streams, trace, request, options)
+    ) -> BoxFuture<'_, Result<(Items, Replies), CallError>> {
+        Box::pin(async move {
+            let streams = async {
+                if let Some(streams) = in_memory {
+                    return Ok(streams);
+                }
+                let (send, receive) = self.connection.open_bi().await.map_err(FrameError::Lost)?;
+                Ok((send.into(), receive.into()))
+            };
+            untyped::open(&self.env, streams, to_supported(request, &self.support)?, after, options).await
+        })
     }
 
     /// Makes a call with exactly one reply, and returns it.
@@ -96,14 +138,23 @@ impl Peer {
     /// # Errors
     /// The error of the peer; or if the connection is lost or the deadline is exceeded.
     pub async fn ask<C: Call>(&self, request: &C, deadline: Instant) -> Result<C::Reply, CallError> {
-        let mut call = self.call(request, CallOptions { deadline: Some(deadline) }).await?;
-        call.finish().await?;
-        let reply = call.next().await?;
-        let reply = reply.ok_or_else(|| wrong_count::<C>("no reply"))?;
-        match call.next().await? {
-            None => Ok(reply),
-            Some(_) => Err(wrong_count::<C>("more than one reply")),
-        }
+        Ok(codec::decode(&self.ask_encoded(Encoded::of(request), deadline).await?)?)
+    }
+
+    /// As [`Peer::ask`], on encoded messages.
+    #[doc(hidden)]
+    pub fn ask_encoded(&self, request: Encoded, deadline: Instant) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        Box::pin(async move {
+            let kind = request.kind;
+            let wrong_count =
+                |what| CallError::never(Code::Invalid, format!("the peer sent {what} to {kind:?}, instead of one"));
+            let mut replies = self.call_encoded(request, deadline).await?;
+            let reply = replies.receive().await?.ok_or_else(|| wrong_count("no reply"))?;
+            match replies.receive().await? {
+                None => Ok(reply),
+                Some(_) => Err(wrong_count("more than one reply")),
+            }
+        })
     }
 
     /// Whether the connection is closed.
@@ -142,10 +193,6 @@ impl std::fmt::Debug for Peer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Peer({} at {}, {:?})", self.info.identity, self.info.remote, self.info.lane)
     }
-}
-
-fn wrong_count<C: Call>(what: &str) -> CallError {
-    CallError::never(Code::Invalid, format!("the peer sent {what} to {:?}, instead of one", C::KIND))
 }
 
 /// The relevant parts of a certificate.

@@ -12,12 +12,15 @@ use super::frame::{Budget, FrameReader, FrameWriter, reason};
 use super::peer::{Refusal, certificate};
 use super::serve::dispatch;
 use super::stream::pipe;
+use super::untyped::{AfterRequest, Items, Replies};
 use super::{CallOptions, Caller, Directory, Endpoint, Lane, Peer, PeerInfo, Service};
 use crate::env::{Env, Watched};
 use crate::error::{CallError, Code};
 use crate::identity::{Identity, Role};
 use crate::ids::Name;
 use crate::message::Call;
+use crate::message::support::Support;
+use crate::message::tagged::Encoded;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -184,12 +187,28 @@ impl Peers {
     /// # Errors
     /// As [`Peer::call`].
     pub async fn call<C: Call>(&self, peer: &Peer, request: &C, deadline: Instant) -> Result<Caller<C>, CallError> {
+        self.open_call(peer, Encoded::of(request), Caller::<C>::after_request(), deadline).await.map(Caller::new)
+    }
+
+    /// As [`Peers::call`], on encoded messages, for a call without items.
+    #[doc(hidden)]
+    pub async fn call_encoded(&self, peer: &Peer, request: Encoded, deadline: Instant) -> Result<Replies, CallError> {
+        Ok(self.open_call(peer, request, AfterRequest::Nothing, deadline).await?.1)
+    }
+
+    async fn open_call(
+        &self,
+        peer: &Peer,
+        request: Encoded,
+        after: AfterRequest,
+        deadline: Instant,
+    ) -> Result<(Items, Replies), CallError> {
         let options = CallOptions { deadline: Some(deadline) };
         if !peer.is_self {
-            return peer.call(request, options).await;
+            return peer.open(None, request, after, options).await;
         }
         let (requests, replies) = (pipe(), pipe());
-        let caller = peer.call_on(std::future::ready(Ok((requests.0, replies.1))), request, options).await?;
+        let caller = peer.open(Some((requests.0, replies.1)), request, after, options).await?;
         self.dispatch(peer, FrameWriter::new(replies.0), FrameReader::new(requests.1));
         Ok(caller)
     }
@@ -365,12 +384,19 @@ impl Peers {
 
     /// Adds a connection to the pool, and serves its calls until it ends, or until the certificate of either side ends. An incoming
     /// one is counted until then.
-    fn admit(&self, connection: Connection, info: PeerInfo, our_end: Duration, counted: Option<Counted>) -> Peer {
+    fn admit(
+        &self,
+        connection: Connection,
+        info: PeerInfo,
+        support: Support,
+        our_end: Duration,
+        counted: Option<Counted>,
+    ) -> Peer {
         let env = &self.inner.env;
         let lifetime = Lifetime::new(env.unix_time(), info.not_after.min(our_end));
         let is_self =
             info.identity == self.inner.endpoint.certified().0 && info.hello.boot == self.inner.service.hello().boot;
-        let peer = Peer::new(env.clone(), connection, info, lifetime, is_self);
+        let peer = Peer::new(env.clone(), connection, info, support, lifetime, is_self);
         let id = self.inner.state().insert(peer.clone());
         let peers = self.clone();
         let served = peer.clone();

@@ -1,18 +1,22 @@
 //! The server side of a call. The dispatcher checks permissions and deadlines before it invokes a service.
 
 use super::PeerInfo;
-use super::call::{deadline, passed};
 use super::frame::{self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
+use super::untyped::{deadline, passed};
 use crate::codec;
 use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::message::hello::Hello;
+use crate::message::support::Support;
+use crate::message::tagged::decode_request;
 use crate::message::{Call, Kind, allow};
 use crate::probe::{Bug, is_planted};
+use crate::released::{TranslateReply, Translated, to_current};
 use crate::text::TextTooLong;
-use bytes::{Buf, Bytes};
+use bytes::{Buf, Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use serde::Serialize;
 use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::panic::AssertUnwindSafe;
@@ -35,6 +39,12 @@ const END_TIMEOUT: Duration = Duration::from_secs(10);
 pub trait Service: Send + Sync + 'static {
     /// Our hello, which each new connection starts with.
     fn hello(&self) -> Hello;
+
+    /// The calls that it serves. A service that was written for version 0.1.0 goes on getting those of that version.
+    #[doc(hidden)]
+    fn support(&self) -> Support {
+        Support::of_released(self.hello().format)
+    }
 
     /// Serves a call that the peer is permitted to make. An error is sent to the caller. The future is dropped if the caller
     /// cancels the call or disconnects, or if the deadline is exceeded.
@@ -82,6 +92,17 @@ pub struct ReplyWriter<C: Call> {
 }
 
 impl Incoming {
+    /// The same call as today's kind, if its own has been replaced.
+    #[doc(hidden)]
+    pub fn into_current(mut self) -> Result<Incoming, CallError> {
+        if let Some(Translated { request, replies }) = to_current(self.kind, &self.request)? {
+            self.kind = request.kind;
+            self.request = request.bytes();
+            self.writer.translate = replies;
+        }
+        Ok(self)
+    }
+
     /// Decodes the request.
     ///
     /// # Errors
@@ -91,7 +112,7 @@ impl Incoming {
     /// If `C` is not of this kind.
     pub fn open<C: Call>(self) -> Result<Handle<C>, CallError> {
         assert_eq!(self.kind, C::KIND, "a call was opened as another kind");
-        let request = codec::decode(&self.request)?;
+        let request = decode_request(&self.request)?;
         let call = PhantomData;
         Ok(Handle {
             request,
@@ -120,17 +141,17 @@ impl<C: Call> Handle<C> {
     /// # Errors
     /// If it does not fit into a frame.
     pub fn queue(&mut self, reply: &C::Reply) -> Result<(), CallError> {
-        Ok(self.replies.writer.get().push(Tag::Reply, reply)?)
+        self.replies.writer.push(reply)
     }
 
     /// Sends the replies that are queued.
     pub async fn flush(&mut self) -> Result<(), CallError> {
-        Ok(self.replies.writer.get().flush().await?)
+        self.replies.writer.flush().await
     }
 
     /// As [`Handle::reply`], for a reply that is encoded already.
     pub async fn reply_encoded(&mut self, reply: &[u8]) -> Result<(), CallError> {
-        self.replies.writer.get().push_encoded(Tag::Reply, reply);
+        self.replies.writer.push_encoded(reply)?;
         self.flush().await
     }
 
@@ -163,11 +184,9 @@ impl<C: Call> ReplyWriter<C> {
     /// Sends a reply. If the future is cancelled, the reply is still sent, before the next one.
     pub fn reply(&mut self, reply: &C::Reply) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
         // Encoded before the first await, so that replies need not be `Sync`.
-        let writer = self.writer.get();
-        let pushed = writer.push(Tag::Reply, reply);
-        async move {
-            pushed?;
-            Ok(writer.flush().await?)
+        match self.writer.push(reply) {
+            Ok(()) => self.writer.flush(),
+            Err(error) => std::future::ready(Err(error)).boxed(),
         }
     }
 }
@@ -176,12 +195,34 @@ impl<C: Call> ReplyWriter<C> {
 struct Lent {
     writer: Option<FrameWriter>,
     home: Option<oneshot::Sender<FrameWriter>>,
+    translate: Option<TranslateReply>,
 }
 
 impl Lent {
     fn new(writer: FrameWriter) -> (Lent, oneshot::Receiver<FrameWriter>) {
         let (home, returned) = oneshot::channel();
-        (Lent { writer: Some(writer), home: Some(home) }, returned)
+        (Lent { writer: Some(writer), home: Some(home), translate: None }, returned)
+    }
+
+    fn push<R: Serialize>(&mut self, reply: &R) -> Result<(), CallError> {
+        if self.translate.is_none() {
+            return Ok(self.get().push(Tag::Reply, reply)?);
+        }
+        let mut encoded = BytesMut::new();
+        codec::append(reply, &mut encoded);
+        self.push_encoded(&encoded)
+    }
+
+    fn push_encoded(&mut self, reply: &[u8]) -> Result<(), CallError> {
+        match &mut self.translate {
+            Some(translate) => translate(reply)?.iter().for_each(|reply| self.get().push_encoded(Tag::Reply, reply)),
+            None => self.get().push_encoded(Tag::Reply, reply),
+        }
+        Ok(())
+    }
+
+    fn flush(&mut self) -> BoxFuture<'_, Result<(), CallError>> {
+        Box::pin(async move { Ok(self.get().flush().await?) })
     }
 
     fn get(&mut self) -> &mut FrameWriter {

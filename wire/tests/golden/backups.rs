@@ -51,8 +51,8 @@ fn add_ownership(samples: &mut Samples, status: BackupStatus) {
     samples.add("one", activity);
 
     let url = status.report.url.clone();
-    samples.add("one", LogBackupDetails);
-    samples.add("one", ApiBackupDetails);
+    samples.add("one", LogBackupDetails { archived: Some(version()) });
+    samples.add("one", ApiBackupDetails { archived: Some(version()) });
     samples.add("report", LogBackupUpdate::Report(status.report.clone(), Some(Place::of(version())), activity));
     samples.add("ownership", LogBackupUpdate::Ownership(url.clone(), ownership.clone()));
     let details = BackupDetails { status, activity, awaits_writer: true, refusal, writers: vec![300] };

@@ -16,6 +16,7 @@ use beam_wire::message::node::*;
 use beam_wire::message::options::*;
 use beam_wire::message::query::*;
 use beam_wire::message::raft::*;
+use beam_wire::message::request;
 use beam_wire::message::scope::*;
 use beam_wire::message::search;
 use beam_wire::message::view::*;
@@ -42,6 +43,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             );
             names::<Greeting>(kind)
         }
+        Kind::ApiEvaluate => names::<request::ApiEvaluate>(kind),
+        Kind::ApiPlan => names::<request::ApiPlan>(kind),
+        Kind::ApiModify => names::<request::ApiModify>(kind),
+        Kind::ViewEvaluate => names::<request::ViewEvaluate>(kind),
         Kind::NodeConfig => names::<beam_wire::message::config::NodeConfig>(kind),
         Kind::NodeRevocations => {
             samples.add("one", NodeRevocations { list: "name=alice 1767225600 00\n".into() });

@@ -8,6 +8,7 @@ mod calls;
 mod config;
 mod nouns;
 mod past;
+mod requests;
 mod search;
 mod values;
 mod views;
@@ -66,6 +67,7 @@ fn encodings_have_not_changed() {
     let mut samples = Samples::default();
     nouns::nouns(&mut samples);
     config::add(&mut samples);
+    requests::add(&mut samples);
     past::add(&mut samples);
     backups::add(&mut samples);
     search::add(&mut samples, calls::query_text());
@@ -111,7 +113,8 @@ fn encodings_have_not_changed() {
 #[test]
 fn every_type_of_a_message_has_golden_bytes() {
     /// Types that are part of the samples of other types.
-    const PARTS: [&str; 63] = [
+    const PARTS: [&str; 64] = [
+        "Validation",
         "Purpose",
         "Search",
         "TextStatistics",
@@ -200,6 +203,8 @@ fn message_sources() -> Vec<String> {
             let path = entry.unwrap().path();
             match path.is_dir() {
                 true => folders.push(path),
+                // These files have the mechanism of calls, and no messages.
+                false if path.ends_with("kind.rs") || path.ends_with("tagged.rs") => {}
                 false => sources.push(std::fs::read_to_string(path).unwrap()),
             }
         }
@@ -229,7 +234,7 @@ fn every_field_of_a_message_is_documented() {
             if let Some(declared) = line.strip_prefix("pub struct ").or_else(|| line.strip_prefix("pub enum ")) {
                 let name: String = declared.chars().take_while(|c| c.is_alphanumeric()).collect();
                 row = documentation.lines().find(|line| line.starts_with(&format!("| `{name}` |"))).unwrap_or_default();
-                if row.is_empty() && name != "Kind" {
+                if row.is_empty() {
                     missing.push(name);
                 }
             } else if let Some(field) = line.strip_prefix("    pub ").and_then(|field| field.strip_suffix(','))

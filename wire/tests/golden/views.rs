@@ -269,7 +269,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
     }
 }
 
-fn piece() -> ViewPiece {
+pub fn piece() -> ViewPiece {
     let piece = Piece {
         sparql: "SELECT * { ?s ?p ?o }".into(),
         default_graphs: vec![TermId::DEFAULT_GRAPH],

@@ -9,10 +9,9 @@
 use super::conflicts::{Ascending, Conflicts};
 use super::undone::Undone;
 use super::{IDLE_MAX, Past};
-use crate::bulk::Parts;
-use crate::settings::SettingsWrite;
+use crate::write::Parts;
 use async_fn_stream::try_fn_stream;
-use beam_engine::Write;
+use beam_engine::{Change, Write};
 use beam_fanout::snapshot::Batch;
 use beam_wire::command::PartBuilder;
 use beam_wire::message::view::{Changed, Span};
@@ -31,8 +30,6 @@ const BATCHES_QUEUED: usize = 2;
 pub(super) struct Counts {
     pub inserted: u64,
     pub deleted: u64,
-    /// What the inserted facts do to the settings.
-    pub settings: SettingsWrite,
     pub changes_shapes: bool,
 }
 
@@ -82,12 +79,12 @@ impl Inverse<'_> {
                 match step {
                     Step::Delete(facts) => {
                         for fact in &facts {
-                            parts.add(false, fact, |_| None).await?;
+                            parts.add(Change::Delete, fact, |_| None).await?;
                         }
                     }
                     Step::Insert(Batch { facts, terms }) => {
                         for fact in &facts {
-                            parts.add(true, fact, |id| terms.get(id)).await?;
+                            parts.add(Change::Insert, fact, |id| terms.get(id)).await?;
                         }
                     }
                 }
@@ -130,9 +127,6 @@ impl Inverse<'_> {
             let deleted = page.iter().filter(|change| change.inserted).count() as u64;
             counts.deleted += deleted;
             counts.inserted += page.len() as u64 - deleted;
-            let restored = page.iter().filter(|change| !change.inserted);
-            let writes = restored.map(|change| SettingsWrite::of_insert(&change.fact));
-            counts.settings = writes.fold(counts.settings, Ord::max);
             counts.changes_shapes |= page.iter().any(|change| change.fact.graph == RESERVED.shapes);
             if let Some(to) = &to {
                 let _ = to.send(page).await;

@@ -17,8 +17,8 @@ mod undone;
 
 use crate::admit::Limit;
 use crate::source::Sources;
-use crate::transact::Transactions;
 use crate::version::Versions;
+use crate::write::Writes;
 use beam_fanout::position;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::Views;
@@ -45,7 +45,7 @@ pub(crate) struct Past {
     pub env: Env,
     pub versions: Arc<Versions>,
     pub sources: Arc<Sources>,
-    pub transactions: Arc<Transactions>,
+    pub writes: Arc<Writes>,
     pub log: RemoteLog,
     /// For how long the log retains entries.
     pub log_keep: Option<Duration>,

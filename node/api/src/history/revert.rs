@@ -1,4 +1,4 @@
-//! Undoes the changes between two versions by one ordinary large transaction, while other writes go on.
+//! Undoes the changes between two versions by one ordinary transaction, while other writes go on.
 //!
 //! 1. It looks for [conflicts](super::conflicts) with all later changes.
 //! 2. It appends the [inverse](super::inverse) of the difference in parts.
@@ -12,14 +12,14 @@ use super::Past;
 use super::conflicts::{Conflicts, subjects};
 use super::inverse::{Counts, Inverse};
 use super::undone::Undone;
-use crate::bulk::Parts;
-use crate::transact::{Preconditions, Sender, judge, too_large};
-use beam_wire::command::{AccessPath, Builder, Bulk, Command, Verdict, Writer};
+use crate::write::{AwaitVerdict, Order, Parts, Plan, Replan, Route, Sender};
+use beam_wire::command::{AccessPath, Builder};
 use beam_wire::env::Size;
 use beam_wire::message::history::{ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, RevertReply, Reverted};
 use beam_wire::message::view::{Changed, KEYS_MAX, Span};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Code, LogIndex, TransactionId, Version};
+use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -30,7 +30,7 @@ use tokio::time::Instant;
 /// How often the caller learns the progress.
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 /// How often a revert begins because of conflicts that came while it ran.
-const ATTEMPTS_MAX: usize = 5;
+const ATTEMPTS_MAX: u32 = 5;
 /// The terms of the conflicts in one report.
 const LISTED_BYTES_MAX: usize = 1 << 20;
 
@@ -58,13 +58,13 @@ impl Past {
         let ApiRevert { revert, id, .. } = call.request.clone();
         let undone = Undone::of(self, &revert, sender, deadline).await?;
         let on_conflict = revert.on_conflict;
-        self.transactions.format.check_takes_bulks().await?;
+        self.writes.format.check_takes_bulks().await?;
         let progress = AtomicU64::new(0);
         let mut working = pin!(async {
             let small = self.if_small(&undone).await?;
             let reverting = Reverting { past: self, undone, small, on_conflict, progress: &progress, deadline };
             match id {
-                Some(id) => reverting.commit(id, &sender.writer).await,
+                Some(id) => reverting.commit(id, sender).await,
                 None => reverting.plan().await,
             }
         });
@@ -89,68 +89,83 @@ impl Past {
     }
 }
 
+/// A revert on its way through the pipeline, with what its last plan has found.
+struct RevertRoute<'a> {
+    reverting: &'a Reverting<'a>,
+    id: TransactionId,
+    /// The version up to which `conflicts` is complete.
+    checked: Version,
+    counts: Counts,
+    conflicts: Conflicts,
+}
+
+impl Route for RevertRoute<'_> {
+    fn plan(&mut self) -> BoxFuture<'_, Result<Plan, CallError>> {
+        Box::pin(async move {
+            let RevertRoute { reverting, id, .. } = *self;
+            let planned;
+            (planned, self.conflicts) = reverting.check().await?;
+            if reverting.is_refused(&self.conflicts) {
+                return Ok(Plan::Nothing(planned));
+            }
+
+            let mut parts = Parts::new(&reverting.past.writes, id, planned, reverting.deadline);
+            self.counts = reverting.inverse(planned, &self.conflicts).write(&mut parts).await?;
+            if self.counts == Counts::default() {
+                return Ok(Plan::Nothing(planned));
+            }
+            let collected = parts.finish().await?;
+
+            self.checked = reverting.now().await?;
+            let skipped = self.conflicts.skipped_count();
+            let meanwhile = reverting.later(planned.index, self.checked);
+            reverting.past.find_conflicts(&reverting.undone, meanwhile, &mut self.conflicts).await?;
+            if reverting.is_refused(&self.conflicts) {
+                return Ok(Plan::Nothing(self.checked));
+            }
+            // The parts have values that are now to be skipped.
+            if self.conflicts.skipped_count() != skipped {
+                return Ok(Plan::Outdated);
+            }
+
+            let Version { epoch, index } = self.checked;
+            let reads = reverting.reads(&self.conflicts);
+            collected.into_write(Vec::new(), |facts| facts.build(epoch, id, index, reads)).map(Plan::Write)
+        })
+    }
+}
+
 impl Reverting<'_> {
     async fn plan(&self) -> Result<Reverted, CallError> {
         let (now, conflicts) = self.check().await?;
         let inverse = self.inverse(now, &conflicts);
         let counts = inverse.count().await?;
 
-        let transactions = &self.past.transactions;
+        let writes = &self.past.writes;
         let would_commit = counts != Counts::default() && !self.is_refused(&conflicts);
-        if would_commit && (counts.changes_shapes || transactions.has_shapes(now, self.deadline).await?) {
-            Box::pin(transactions.check_conforms(&inverse.as_write().await?, now, self.deadline)).await?;
+        if would_commit && (counts.changes_shapes || writes.has_shapes(now, self.deadline).await?) {
+            Box::pin(writes.check_conforms(&inverse.as_write().await?, now, self.deadline)).await?;
         }
         self.report(now, counts, conflicts).await
     }
 
-    async fn commit(&self, id: TransactionId, writer: &Writer) -> Result<Reverted, CallError> {
-        for _ in 0..ATTEMPTS_MAX {
-            if let Some(reverted) = self.attempt(id, writer).await? {
-                return Ok(reverted);
-            }
-        }
-        let message = format!("other writers changed the same values during each of {ATTEMPTS_MAX} attempts to revert");
-        Err(CallError::never(Code::Conflict, message))
-    }
+    async fn commit(&self, id: TransactionId, sender: &Sender) -> Result<Reverted, CallError> {
+        let order =
+            Order { sender, wait: AwaitVerdict::Always, replan: Replan::UpTo(ATTEMPTS_MAX), deadline: self.deadline };
+        let mut route = RevertRoute {
+            reverting: self,
+            id,
+            checked: self.undone.span.at,
+            counts: Counts::default(),
+            conflicts: Conflicts::default(),
+        };
+        let written = self.past.writes.commit(&mut route, order).await?;
 
-    /// None if it must begin again.
-    async fn attempt(&self, id: TransactionId, writer: &Writer) -> Result<Option<Reverted>, CallError> {
-        let (transactions, deadline) = (&*self.past.transactions, self.deadline);
-        let (planned, mut conflicts) = self.check().await?;
-        if self.is_refused(&conflicts) {
-            return self.report(planned, Counts::default(), conflicts).await.map(Some);
+        let version = written.version;
+        if written.plans == 0 {
+            return self.report(version, Counts::default(), route.conflicts).await;
         }
-        let mut parts = Parts::new(transactions, id, planned, deadline);
-        let counts = self.inverse(planned, &conflicts).write(&mut parts).await?;
-        if counts == Counts::default() {
-            return self.report(planned, counts, conflicts).await.map(Some);
-        }
-        // `Undone` has checked the rights of the sender.
-        transactions.settings.check(counts.settings, true).await?;
-        let parts = parts.finish().await?;
-
-        let (checked, skipped) = (self.now().await?, conflicts.skipped_count());
-        self.past.find_conflicts(&self.undone, self.later(planned.index, checked), &mut conflicts).await?;
-        if self.is_refused(&conflicts) {
-            return self.report(checked, Counts::default(), conflicts).await.map(Some);
-        }
-        // The parts have values that are now to be skipped.
-        if conflicts.skipped_count() != skipped {
-            return Ok(None);
-        }
-
-        let transact = Builder::new().build(checked.epoch, id, checked.index, self.reads(&conflicts));
-        let bulk = Bulk { transact, clears: Vec::new(), parts };
-        let preconditions = Preconditions { changes_shapes: counts.changes_shapes, ..Preconditions::of_bulk(&bulk) };
-        bulk.check_size().map_err(too_large)?;
-        let version =
-            match transactions.commit(preconditions, Command::Bulk(bulk).encode(), writer, true, deadline).await? {
-                (_, Some(Verdict::Conflict { .. })) => return Ok(None),
-                (version, Some(verdict)) => judge(version, verdict)?,
-                (version, None) => version,
-            };
-        let reporting = self.report_commit(checked, version, counts, conflicts);
-        reporting.await.map(Some).map_err(|error| {
+        self.report_commit(route.checked, version, route.counts, route.conflicts).await.map_err(|error| {
             let message = format!("the revert is committed at version {version}, but its report has failed: {error}");
             CallError::never(Code::OutcomeUnknown, message)
         })

@@ -6,7 +6,7 @@
 //!   so going back to the version of a load would otherwise keep the facts, and lose their prefixes.
 
 use super::{IDLE_MAX, Past};
-use crate::transact::Sender;
+use crate::write::Sender;
 use beam_engine::QueryError;
 use beam_fanout::past::ChangePages;
 use beam_wire::message::api::FactChange;

@@ -9,11 +9,11 @@ use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Memory, Summary};
 use beam_fanout::exposure::{Exposure, Pass};
 use beam_fanout::{Fanout, Question, Tally, Topic, is_final};
-use beam_remote::view::{Asking, RemoteViews, View, Views};
+use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
-use beam_wire::message::options::ViewQueryWith;
 use beam_wire::message::query::{ResultChunk, ViewNext};
-use beam_wire::{CallError, Code, Name, Range, Space};
+use beam_wire::message::request::ViewEvaluate;
+use beam_wire::{CallError, Code, Name, Range, Space, released};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -25,12 +25,11 @@ const RESTARTS_MAX: u32 = 3;
 
 fn runs_whole_queries(view: &View) -> bool {
     let holds = |space| view.status.serves.iter().any(|served| served.space == space && served.range == Range::ALL);
-    // An older view would ignore the settings.
-    view.record.knows_union() && Space::ALL.into_iter().all(holds)
+    released::runs_whole_queries(&view.record.support()) && Space::ALL.into_iter().all(holds)
 }
 
 impl Queries {
-    /// Whether there is one partition. While that changes, or a view is of an older release, queries run in fragments.
+    /// Whether there is one partition. While that changes, queries run in fragments.
     pub(super) fn has_whole_views(&self) -> bool {
         let table = self.sources.fanout.views().table();
         !table.is_empty() && table.iter().all(runs_whole_queries)
@@ -38,7 +37,7 @@ impl Queries {
 
     pub(super) fn in_a_view<'a>(
         &'a self,
-        query: ViewQueryWith,
+        query: ViewEvaluate,
         exposure: &'a Exposure,
         deadline: Instant,
         tally: &'a Tally,
@@ -100,7 +99,7 @@ impl Queries {
 /// The result of one view. Dropping it ends the query there.
 struct Chunks<'a> {
     env: &'a Env,
-    fanout: &'a Fanout<RemoteViews>,
+    fanout: &'a Fanout,
     view: Option<View>,
     /// The place of that view, which has the query between pages, too.
     pass: Option<Pass<'a>>,
@@ -140,16 +139,16 @@ impl Drop for Chunks<'_> {
 }
 
 struct Whole<'a> {
-    query: ViewQueryWith,
+    query: ViewEvaluate,
     exposure: &'a Exposure,
 }
 
 impl Question for Whole<'_> {
-    type Call = ViewQueryWith;
+    type Call = ViewEvaluate;
     type Found = (Option<Name>, ResultChunk);
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Query, at: self.query.query.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
+        Topic { asking: Asking::Query, at: self.query.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
     }
 
     fn exposure(&self) -> Option<&Exposure> {
@@ -160,11 +159,11 @@ impl Question for Whole<'_> {
         runs_whole_queries(view)
     }
 
-    fn request(&self, _: Range) -> ViewQueryWith {
+    fn request(&self, _: Range) -> ViewEvaluate {
         self.query.clone()
     }
 
-    fn take(&self, _: &ViewQueryWith, chunk: ResultChunk) -> Result<Vec<Self::Found>, CallError> {
+    fn take(&self, _: &ViewEvaluate, chunk: ResultChunk) -> Result<Vec<Self::Found>, CallError> {
         Ok(if chunk == ResultChunk::Working { Vec::new() } else { vec![(None, chunk)] })
     }
 

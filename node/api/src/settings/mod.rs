@@ -1,17 +1,13 @@
 //! What an api node does about the [settings](beam_wire::settings) of the database.
 //!
-//! [`read`] reads those that change answers, [`guard`] decides who may write settings and when, [`keep`] brings them through a
-//! clear of all graphs, and [`prefixes`] is the one change of them that every writer may make.
+//! [`read`] reads those that change answers, and [`prefixes`] is the one change of them that every writer may make.
 //!
 //! Views apply these facts like all others, so views of any release stay equal. An api node of an older release would ignore the
 //! settings, so none is written while there is one.
 
-mod guard;
-mod keep;
 mod prefixes;
 mod read;
 
-pub(crate) use guard::{SettingsWrite, writes_shapes};
 pub(crate) use prefixes::adding_prefixes;
 pub(crate) use read::Readings;
 

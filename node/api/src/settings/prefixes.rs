@@ -1,15 +1,14 @@
 //! Adds the prefixes of a loaded file, unless their names have a meaning already.
 
 use beam_rdf::convert::check_iri;
-use beam_wire::message::api::ApiUpdate;
-use beam_wire::message::options::{ApiAddPrefixes, ApiUpdateWith, RequestOptions};
-use beam_wire::message::scope::Scope;
+use beam_wire::message::options::ApiAddPrefixes;
+use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::own::own_statement;
 use beam_wire::settings::{PREFIX, PREFIXES_MAX, SETTINGS_GRAPH, check_prefix};
 use std::collections::BTreeMap;
 
 /// The update that does it. Its conditions make it a transaction, so of two loads at once only one defines a name.
-pub(crate) fn adding_prefixes(request: &ApiAddPrefixes) -> ApiUpdateWith {
+pub(crate) fn adding_prefixes(request: &ApiAddPrefixes) -> ApiModify {
     let is_valid =
         |(name, namespace): &&(String, String)| check_prefix(name, namespace).is_ok() && check_iri(namespace).is_ok();
     let by_name: BTreeMap<_, _> = request.prefixes.iter().filter(is_valid).take(PREFIXES_MAX).cloned().collect();
@@ -22,12 +21,9 @@ pub(crate) fn adding_prefixes(request: &ApiAddPrefixes) -> ApiUpdateWith {
             VALUES (?name ?namespace) {{ {rows} }} FILTER NOT EXISTS {{ {same_name} }}
         }}"
     );
-    let update = ApiUpdate { sparql: own_statement(&sparql), base_iri: None, id: request.id, at_least: None };
-    ApiUpdateWith {
-        update,
-        counted: true,
-        scope: Scope::default(),
-        options: RequestOptions::default(),
-        condition: None,
+    ApiModify {
+        sparql: own_statement(&sparql),
+        id: request.id,
+        options: UpdateOptions { counted: true, ..Default::default() },
     }
 }

@@ -185,7 +185,7 @@ mod tests {
             entries == 90 && need > ms(8900) && need < ms(9100),
             "{entries} entries at 10 per second do not take {need:?}"
         );
-        assert_eq!(pressure(behind[20], 1_000_000), Pressure::Refuse);
+        assert_eq!(pressure(behind[20], 1_000_000), Pressure::Hold);
         // They stop for a moment: what they did before counts.
         let paused = lag.behind(at(1, 20), ms(2600));
         assert!(paused.need.unwrap() < ms(30_000), "{paused:?}");

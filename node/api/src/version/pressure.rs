@@ -1,10 +1,11 @@
-//! Backpressure: writes are slowed, and then refused, when the views of the datacenter fall behind the log.
+//! Backpressure: writes are slowed, and then held until their deadline, when the views of the datacenter fall behind the log.
 
 use super::Versions;
 use super::lag::{AGE_MAX, Behind};
 use beam_remote::view::Views;
 use beam_wire::{CallError, Code, Name};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// What to do about writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -13,8 +14,8 @@ pub enum Pressure {
     None,
     /// Accept each after a pause.
     Slow(Duration),
-    /// Refuse them: the views must catch up first.
-    Refuse,
+    /// Hold them: the views must catch up first.
+    Hold,
 }
 
 /// The longest pause before a write that is still taken.
@@ -26,23 +27,33 @@ const AGE_SLOWED: Duration = Duration::from_secs(1);
 /// When a refused writer may retry. In less time the views hardly catch up.
 const RETRY_AFTER_MS: u32 = 1000;
 
+/// A held write is refused so long before its deadline, so that its caller learns that nothing was changed.
+const REFUSED_BEFORE: Duration = Duration::from_millis(500);
+
+/// The time between two looks at the views while a write is held.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
 impl Versions {
-    /// Slows or refuses a write when the views of our datacenter have fallen behind.
-    pub(crate) async fn hold_back(&self) -> Result<(), CallError> {
+    /// Delays a write while the views of our datacenter are behind. Refuses it if they still are at its deadline.
+    pub(crate) async fn hold_back(&self, deadline: Instant) -> Result<(), CallError> {
         let Some(window) = self.window() else { return Ok(()) };
-        let Some(behind) = self.progress.behind(self.views.table(), self.uptime()) else { return Ok(()) };
-        match pressure(behind, window) {
-            Pressure::None => Ok(()),
-            Pressure::Slow(pause) => {
-                self.env.sleep(pause).await;
-                Ok(())
+        while let Some(behind) = self.progress.behind(self.views.table(), self.uptime()) {
+            let left = deadline.saturating_duration_since(self.env.now() + REFUSED_BEFORE);
+            match pressure(behind, window) {
+                Pressure::None => break,
+                Pressure::Slow(pause) => {
+                    self.env.sleep(pause.min(left)).await;
+                    break;
+                }
+                Pressure::Hold if left.is_zero() => return Err(too_far_behind(&self.datacenter, behind)),
+                Pressure::Hold => self.env.sleep(LOOK_EVERY.min(left)).await,
             }
-            Pressure::Refuse => Err(too_far_behind(&self.datacenter, behind)),
         }
+        Ok(())
     }
 }
 
-/// How to slow or refuse writes, so that they do not outrun the views. The worst of three measures decides: the number of missing entries
+/// How to slow or hold writes, so that they do not outrun the views. The worst of three measures decides: the number of missing entries
 /// (from 1/8 to 1/4 of the verdict window, so that ids are still known when the views reach them), the age of the oldest missing entry, and
 /// the time that the views need to catch up.
 pub fn pressure(behind: Behind, window: u64) -> Pressure {
@@ -53,7 +64,7 @@ pub fn pressure(behind: Behind, window: u64) -> Pressure {
     match by_entries.max(by_time) {
         worst if worst <= 0.0 => Pressure::None,
         worst if worst <= 1.0 => Pressure::Slow(Duration::from_millis(1) + PAUSE_MAX.mul_f64(worst)),
-        _ => Pressure::Refuse,
+        _ => Pressure::Hold,
     }
 }
 
@@ -92,17 +103,17 @@ mod tests {
     }
 
     #[test]
-    fn writes_are_slowed_then_refused_by_entries_or_by_age() {
+    fn writes_are_slowed_then_held_by_entries_or_by_age() {
         let pause = |millis| Pressure::Slow(ms(millis));
         // (entries, age), of a window of 8,000
         let cases = [
             ((1000, 1000), Pressure::None),
             ((1500, 0), pause(251)),
             ((2000, 0), pause(501)),
-            ((2001, 0), Pressure::Refuse),
+            ((2001, 0), Pressure::Hold),
             ((0, 2500), pause(251)),
             ((1, 4000), pause(501)),
-            ((1, 4001), Pressure::Refuse),
+            ((1, 4001), Pressure::Hold),
             ((1500, 1600), pause(251)),
         ];
         for ((entries, age), expected) in cases {
@@ -111,6 +122,6 @@ mod tests {
             let behind = Behind { entries, age: ms(0), need: Some(ms(age)) };
             assert_eq!(pressure(behind, 8000), expected, "{entries} entries, {age} ms are needed");
         }
-        assert_eq!(pressure(Behind { entries: 5, age: ms(0), need: None }, 0), Pressure::Refuse);
+        assert_eq!(pressure(Behind { entries: 5, age: ms(0), need: None }, 0), Pressure::Hold);
     }
 }

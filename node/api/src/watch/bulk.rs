@@ -5,7 +5,7 @@
 //! inserts.
 
 use super::{STEP_TIMEOUT, Watcher, Watches};
-use crate::transact::verdict;
+use crate::write::verdict::verdict;
 use beam_fanout::snapshot::facts::{FactVersion, copy_versions};
 use beam_fanout::snapshot::{Batch, Wanted, pages_with_terms, with_terms};
 use beam_wire::command::{Bulk, Verdict};

@@ -2,7 +2,7 @@
 
 use beam_wire::command::Builder;
 use beam_wire::env::Env;
-use beam_wire::message::api::{ApiWatch, ApiWatchFrom, FactChange, WatchReply, Watched};
+use beam_wire::message::api::{ApiWatchFrom, FactChange, WatchReply, Watched};
 use beam_wire::message::log::Place;
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, LogIndex, Version};
@@ -17,28 +17,10 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 /// Changes in one reply, in bytes: well below the limit of a frame.
 const REPLY_BYTES: usize = 128 << 10;
 
-/// The call of a watcher.
-pub(crate) enum WatchCall {
-    /// It gives a version.
-    Plain(Handle<ApiWatch>),
-    /// It gives a place, and gets one with each reply.
-    Proving(Handle<ApiWatchFrom>),
-}
-
-impl WatchCall {
-    /// The entry after which it begins.
-    pub(super) fn place(&self) -> Place {
-        match self {
-            WatchCall::Plain(call) => Place::of(call.request.after),
-            WatchCall::Proving(call) => call.request.place,
-        }
-    }
-}
-
 /// See the top of this file.
 pub(super) struct Watcher<'a> {
     env: &'a Env,
-    call: WatchCall,
+    call: Handle<ApiWatchFrom>,
     /// All changes up to here were sent.
     pub reached: Place,
     /// The entries after it that were read from the log.
@@ -47,7 +29,7 @@ pub(super) struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
-    pub fn new(env: &'a Env, call: WatchCall, reached: Place) -> Watcher<'a> {
+    pub fn new(env: &'a Env, call: Handle<ApiWatchFrom>, reached: Place) -> Watcher<'a> {
         Watcher { env, call, reached, ahead: VecDeque::new(), sent_at: env.now() }
     }
 
@@ -120,10 +102,7 @@ impl<'a> Watcher<'a> {
     }
 
     async fn reply(&mut self, reply: WatchReply) -> Result<(), CallError> {
-        match &mut self.call {
-            WatchCall::Plain(call) => call.reply(&reply).await?,
-            WatchCall::Proving(call) => call.reply(&Watched { reply, place: self.reached }).await?,
-        }
+        self.call.reply(&Watched { reply, place: self.reached }).await?;
         self.sent_at = self.env.now();
         Ok(())
     }

@@ -21,8 +21,9 @@ use beam_view::restore::Replay;
 use beam_view::storage::StoreOptions;
 use beam_view::verdicts::checkpoint;
 use beam_wire::env::Env;
-use beam_wire::message::backup::{DrillReport, LogBackupNote};
+use beam_wire::message::backup::DrillReport;
 use beam_wire::message::log::{Entries, shared_up_to};
+use beam_wire::message::ownership::LogBackupUpdate;
 use beam_wire::message::view::{Served, ViewVerify, ViewVerifyReply};
 use beam_wire::{Code, LogIndex, Name, Timestamp, Version};
 use futures::future::join_all;
@@ -116,7 +117,7 @@ pub async fn report(env: &Env, log: &RemoteLog, bucket: &Bucket, outcome: &Resul
         Err(_) => return None,
     };
     let report = DrillReport { time: Timestamp::from_unix(env.unix_time()), outcome };
-    let note = LogBackupNote::Drill(bucket.url().to_owned(), report.clone());
+    let note = LogBackupUpdate::Drill(bucket.url().to_owned(), report.clone());
     for (node, noted) in log.ask_all(&note, env.now() + ANSWER_WITHIN).await {
         if let Err(error) = noted {
             tracing::info!("{node} has not noted the outcome of the drill: {error}");

@@ -4,22 +4,24 @@ use super::*;
 use beam_rdf::quads::QuadFormat;
 use beam_remote::copy::intervals::contains;
 use beam_remote::testing::view;
+use beam_remote::view::EncodedReplies;
 use beam_remote::view::{Asking, View};
 use beam_segments::keys::{Key, Order};
+use beam_wire::codec::encode;
 use beam_wire::env::Sizes;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::fact::GraphPattern;
-use beam_wire::message::Call;
+use beam_wire::message::Kind;
 use beam_wire::message::query::ViewScan;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::{CopiedFact, CopyChunk, KeyInterval, LookupChunk, TermsChunk, ViewCopy, ViewTerms};
 use beam_wire::{Code, Epoch, LogIndex, Name, Range, Space};
 use beam_wire::{Fact, Term, TermId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use futures::stream::{self, BoxStream, StreamExt};
+use futures::stream::{self, StreamExt};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -116,28 +118,22 @@ impl Views for Fakes {
         Box::pin(std::future::pending())
     }
 
-    fn call<C: Call>(
-        &self,
-        _: &View,
-        _: Asking,
-        request: C,
-        _: Instant,
-    ) -> BoxStream<'static, Result<C::Reply, CallError>> {
-        let request: &dyn Any = &request;
-        let replies: Vec<Box<dyn Any + Send>> = match (request.downcast_ref(), request.downcast_ref::<ViewTerms>()) {
-            (Some(copy), _) => self.copy(copy).into_iter().map(|chunk| Box::new(chunk) as _).collect(),
-            (_, Some(terms)) => self.find_terms(&terms.ids).into_iter().map(|chunk| Box::new(chunk) as _).collect(),
-            _ => vec![Box::new(self.scan(request.downcast_ref().expect("an export makes no other call")))],
+    fn call_encoded(&self, _: &View, _: Asking, request: Encoded, _: Instant) -> EncodedReplies {
+        let replies: Vec<Vec<u8>> = match request.kind {
+            Kind::ViewCopy => self.copy(&request.decode().unwrap()).iter().map(encode).collect(),
+            Kind::ViewTerms => {
+                self.find_terms(&request.decode::<ViewTerms>().unwrap().ids).iter().map(encode).collect()
+            }
+            _ => vec![encode(&self.scan(&request.decode().unwrap()))],
         };
         let (chance, one_in) = (self.chance.clone(), self.fails_one_in);
         let replies = stream::iter(replies).map(move |reply| {
             if one_in < u32::MAX && chance.lock().unwrap().random_ratio(1, one_in) {
                 return Err(CallError::elsewhere(Code::Disconnected, "it died"));
             }
-            let reply: Box<dyn Any> = reply;
-            Ok(*reply.downcast::<C::Reply>().expect("the reply of this call"))
+            Ok(reply.into())
         });
-        let until_error = |over: &mut bool, reply: Result<C::Reply, CallError>| {
+        let until_error = |over: &mut bool, reply: Result<_, CallError>| {
             let last = std::mem::replace(over, reply.is_err());
             std::future::ready((!last).then_some(reply))
         };

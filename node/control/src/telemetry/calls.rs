@@ -25,31 +25,22 @@ type Serving = BoxFuture<'static, Result<(), CallError>>;
 /// The name of a call in metrics and traces. None for streams without an end, and for what nodes ask in the background.
 fn name(kind: Kind) -> Option<&'static str> {
     Some(match kind {
-        Kind::ApiQuery | Kind::ApiQueryScoped | Kind::ApiQueryWith | Kind::ApiRead => "query",
-        Kind::ApiUpdate
-        | Kind::ApiUpdateCounted
-        | Kind::ApiUpdateScoped
-        | Kind::ApiUpdateWith
-        | Kind::ApiAddPrefixes => "update",
-        Kind::ApiTransact | Kind::ApiTransactFor => "transact",
+        Kind::ApiEvaluate => "query",
+        Kind::ApiModify | Kind::ApiAddPrefixes => "update",
+        Kind::ApiTransact => "transact",
         Kind::ApiHistory | Kind::ApiDifference => "history",
         Kind::ApiRevert => "revert",
         Kind::ApiGraph => "graph",
         Kind::ViewLookup
-        | Kind::ViewQuery
-        | Kind::ViewQueryWith
+        | Kind::ViewEvaluate
         | Kind::ViewNext
-        | Kind::ViewPiece
-        | Kind::ViewPieceOf
         | Kind::ViewFragment
         | Kind::ViewSample
         | Kind::ViewLastWrite
         | Kind::ViewSearch
-        | Kind::ViewLanguages
         | Kind::ViewScan
         | Kind::ViewDifference
-        | Kind::ViewTraverse
-        | Kind::ViewTraverseWith => "lookup",
+        | Kind::ViewTraverse => "lookup",
         Kind::ViewTerms => "terms",
         Kind::ViewCount | Kind::ViewEstimate | Kind::ViewEffects => "count",
         Kind::ViewVerdict => "verdict",

@@ -143,10 +143,7 @@ impl<'a> Star<'a> {
         let aggregated = self.partials.iter().fold(Bits::default(), |all, partial| &all | &partial.reads);
         let evaluated = self.expressions.iter().fold(aggregated.clone(), |all, step| &all | &step.mentions);
         let evaluated = &evaluated & &self.vars;
-        let mut returned = &(&(wanted & &self.vars) - given) - &aggregated;
-        if !self.has_options {
-            returned |= &(&evaluated - given);
-        }
+        let returned = &(&(wanted & &self.vars) - given) - &aggregated;
         Columns {
             rechecked: (&(&evaluated - given) - &returned).iter().collect(),
             partials: self.partials.iter().map(|partial| partial.var).collect(),
@@ -303,9 +300,7 @@ impl<'a> Request<'a> {
                         star.centre == SUBJECT && (shares.width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)));
                     let chunks_max =
                         CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
-                    let Some(chunks) =
-                        views.run(&fragment, star.has_options.then_some(&options), subjects, chunks_max).await?
-                    else {
+                    let Some(chunks) = views.run(&fragment, &options, subjects, chunks_max).await? else {
                         if is_one {
                             return Err(cx.memory.exceeded("the rows of a single subject"));
                         }
@@ -400,7 +395,7 @@ fn run_here<'a>(cx: Cx<'a>, steps: &[&'a Step], input: Rows<'a>, needed: Bits) -
 async fn count(cx: Cx<'_>, fragment: &Piece, subjects: Subjects) -> Result<Option<usize>> {
     let views = cx.data.fragments().expect("its site sends fragments");
     let counted = Piece { returned: Vec::new(), counted: true, ..fragment.clone() };
-    let chunks = views.run(&counted, Some(&FragmentOptions::default()), subjects, CHUNKS_MAX).await?;
+    let chunks = views.run(&counted, &FragmentOptions::default(), subjects, CHUNKS_MAX).await?;
     Ok(chunks.map(|chunks| chunks.iter().flat_map(|chunk| &chunk.rows.counts).map(|count| *count as usize).sum()))
 }
 

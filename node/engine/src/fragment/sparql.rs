@@ -12,7 +12,7 @@ use beam_sparql::algebra::Expression;
 use oxrdf::vocab::xsd;
 use oxrdf::{Literal, Variable};
 
-/// The weight of one filter, and of all filters of a fragment. Views of earlier releases refuse a text with more than 250 signs.
+/// The weight of one filter, and of all filters of a fragment. Each view parses the text for each request.
 const WEIGHT_MAX: usize = 16;
 const FRAGMENT_WEIGHT_MAX: usize = 64;
 

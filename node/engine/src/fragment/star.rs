@@ -15,7 +15,6 @@ use crate::context::Cx;
 use crate::dataset::Graphs;
 use crate::expression::Expression;
 use crate::plan::{Action, Consumer, Join, Mode, Partial, Place, Slot, Sort, Step, Triple};
-use crate::rewrite::Optimization;
 use crate::tuning::{BATCH_ROWS_PER_LOOKUP_KEY, FANOUT_MIN, KEY_WITHOUT_SUBJECT, RANGE_BATCHES};
 
 /// The positions of the centre.
@@ -39,8 +38,6 @@ pub struct Star<'a> {
     pub(super) first: &'a Triple,
     pub(super) centre: usize,
     pub(super) text: FragmentText,
-    /// Whether the views take more than patterns, filters and EXISTS, and say which rows they have decided.
-    pub(super) has_options: bool,
     /// The graphs of its patterns outside of GRAPH, which must all have the same. None if it has no such pattern.
     pub(super) default_graphs: Option<&'a Graphs>,
     pub(super) has_graph_variable: bool,
@@ -66,17 +63,15 @@ pub struct Star<'a> {
 }
 
 impl<'a> Star<'a> {
-    /// One pattern as a fragment; none if its text is too long, or if a view does not know its graphs.
+    /// One pattern as a fragment; none if its text is too long.
     pub fn of(cx: Cx<'_>, first: &'a Triple, bound: &Bits) -> Result<Option<Self>> {
         let mut text = FragmentText::default();
-        let fits = can_send(cx, first) && text.add_pattern(&cx.ids, first)?;
+        let fits = text.add_pattern(&cx.ids, first)?;
         Ok(fits.then(|| Star {
             steps: Bits::default(),
             first,
             centre: SUBJECT,
             text,
-            has_options: cx.optimizes(Optimization::FragmentOptions)
-                && cx.data.fragments().is_some_and(|views| views.take_options()),
             default_graphs: first.travels_without_name().then_some(&first.graphs),
             has_graph_variable: first.has_graph_variable(),
             vars: first.vars(),
@@ -129,7 +124,7 @@ impl<'a> Star<'a> {
         let Some(mut builder) = Builder::begin(cx, place)? else { return Ok(None) };
         builder.add_steps()?;
         order.into_iter().for_each(|sort| builder.add_top(sort));
-        Ok(Some(builder.star).filter(|star| star.has_options))
+        Ok(Some(builder.star))
     }
 
     /// What its views do beside its steps, for EXPLAIN.
@@ -178,7 +173,7 @@ impl<'p, 'a> Builder<'p, 'a> {
     fn around_object(&self) -> Result<Option<Star<'a>>> {
         let Place { chosen, bound, needed, rows, .. } = self.place;
         let (cx, first) = (self.cx, self.star.first);
-        if !self.star.has_options || !self.star.steps.contains(chosen) || !self.is_leaf(first, chosen) {
+        if !self.star.steps.contains(chosen) || !self.is_leaf(first, chosen) {
             return Ok(None);
         }
         let mut builder = self.clone();
@@ -211,7 +206,7 @@ impl<'p, 'a> Builder<'p, 'a> {
     fn add_steps(&mut self) -> Result<()> {
         self.add_patterns()?;
         self.add_each(|this, i, step| match &step.action {
-            Action::Bind(var, expression) if this.star.has_options && expression.formula.is_some() => {
+            Action::Bind(var, expression) if expression.formula.is_some() => {
                 let is_new =
                     !this.place.bound.contains(*var) && !this.place.join.mentioned_by(&this.star.steps).contains(*var);
                 Ok(is_new && this.add_expression(i, expression, Some(*var)))
@@ -230,26 +225,22 @@ impl<'p, 'a> Builder<'p, 'a> {
                 Action::Triple(triple) => {
                     this.add_arms(i, None, vec![Nested { triples: vec![triple], filters: Vec::new() }])
                 }
-                Action::Union(branches) if this.star.has_options => this.add_nested(i, "", branches),
+                Action::Union(branches) => this.add_nested(i, "", branches),
                 _ => Ok(false),
             })?;
         }
         self.add_each(|this, i, step| match &step.action {
-            Action::Correlated { pattern, mode: Mode::Optional, .. } if this.star.has_options => {
+            Action::Correlated { pattern, mode: Mode::Optional, .. } => {
                 this.add_nested(i, "OPTIONAL ", std::slice::from_ref(pattern))
             }
             _ => Ok(false),
         })?;
         self.add_each(|this, i, step| match &step.action {
-            Action::Correlated { pattern, mode: Mode::Exists(exists), .. }
-                if this.star.has_options || pattern.steps.len() == 1 =>
-            {
-                this.add_nested(
-                    i,
-                    if *exists { "FILTER EXISTS " } else { "FILTER NOT EXISTS " },
-                    std::slice::from_ref(pattern),
-                )
-            }
+            Action::Correlated { pattern, mode: Mode::Exists(exists), .. } => this.add_nested(
+                i,
+                if *exists { "FILTER EXISTS " } else { "FILTER NOT EXISTS " },
+                std::slice::from_ref(pattern),
+            ),
             _ => Ok(false),
         })
     }
@@ -270,7 +261,7 @@ impl<'p, 'a> Builder<'p, 'a> {
         // A table of the star is built without its keys, which must not change what the step finds.
         let has_other_keys = (&step.mentions - &self.star.certain).meets(self.place.bound);
         let is_short = groups.iter().map(|group| group.steps.len().max(1)).sum::<usize>() <= STEPS_MAX;
-        let may_filter = self.star.has_options && matches!(step.action, Action::Correlated { .. });
+        let may_filter = matches!(step.action, Action::Correlated { .. });
         let nested = groups.iter().map(|group| self.nested(group, may_filter));
         match (is_short && !has_other_keys && !step.mentions.meets(&self.tentative()))
             .then(|| nested.collect())
@@ -345,13 +336,8 @@ impl<'p, 'a> Builder<'p, 'a> {
     }
 
     fn is_arm(&self, triple: &Triple, step: usize) -> bool {
-        let Star { first, centre, has_options, .. } = self.star;
-        // An older view would look for the facts of `?s ?p <o>` in its object space.
-        let is_understood = has_options || [first, triple].iter().all(|triple| triple.slots[1].var().is_none());
-        triple.slots[centre] == first.slots[centre]
-            && is_understood
-            && can_send(self.cx, triple)
-            && (centre == SUBJECT || self.is_leaf(triple, step))
+        let Star { first, centre, .. } = self.star;
+        triple.slots[centre] == first.slots[centre] && (centre == SUBJECT || self.is_leaf(triple, step))
     }
 
     /// Whether the rows that a step adds are few, or only counted, or would be made before any is dropped anyway.
@@ -393,12 +379,8 @@ impl<'p, 'a> Builder<'p, 'a> {
         let keeps_rows = join.keeps_rows(&rest, &(bound | &self.star.vars));
         let is_start = *pending == join.all() && bound.is_empty() && rows == 1.0;
         match consumer {
-            Consumer::Top(sort)
-                if keeps_rows && (self.star.has_options || is_start && self.star.expressions.is_empty()) =>
-            {
-                self.add_top(sort)
-            }
-            _ if !self.star.has_options || self.are_few(self.rows()) => {}
+            Consumer::Top(sort) if keeps_rows => self.add_top(sort),
+            _ if self.are_few(self.rows()) => {}
             // OPTIONAL would put the rows into an order that depends on the limit, and pages of a result would overlap.
             Consumer::Slice { skip, take } if keeps_rows && rest.iter().all(|i| join.steps[i].is_expression()) => {
                 self.star.limit = Some(skip.saturating_add(*take));
@@ -414,13 +396,12 @@ impl<'p, 'a> Builder<'p, 'a> {
     }
 
     fn add_top(&mut self, sort: &Sort) {
-        // A view with options sorts by the first key, and keeps the ties if there are more.
-        let compared = if self.star.has_options { 1 } else { sort.keys.len() };
         let later = self.place.join.mentioned_by(&self.rest());
         let is_final = |var| self.star.certain.contains(var) || self.star.vars.contains(var) && !later.contains(var);
         let is_useless =
             self.star.text.is_single_pattern() && !self.place.bound.is_empty() && self.are_few(self.rows());
-        if sort.keys.len() <= STEPS_MAX && sort.vars().take(compared).all(is_final) && !is_useless {
+        // A view sorts by the first key, and keeps the ties if there are more.
+        if sort.keys.len() <= STEPS_MAX && sort.vars().take(1).all(is_final) && !is_useless {
             self.star.text.set_top(sort);
             self.star.limit = Some(sort.limit);
             self.star.is_sorted = true;
@@ -430,7 +411,10 @@ impl<'p, 'a> Builder<'p, 'a> {
     /// Takes the aggregates of its variables, if nothing else needs those.
     fn add_partials(&mut self, all: &'a [Partial], others: &Bits, counts_rows: bool) {
         let Place { join, bound, needed, .. } = self.place;
-        let own = &(&(&self.star.vars - bound) - others) - &join.mentioned_by(&self.rest());
+        let used_by_later_steps = join.mentioned_by(&self.rest());
+        let needed_outside = &(bound | others) | &used_by_later_steps;
+        let own = &self.star.vars - &needed_outside;
+
         let partials = Vec::from_iter(all.iter().filter(|partial| partial.reads.meets(&own)));
         let are_own = !partials.is_empty() && partials.iter().all(|partial| partial.reads.is_subset(&own));
         if are_own && needed.contains(WEIGHT) && self.star.text.set_aggregates(&partials, counts_rows) {
@@ -441,7 +425,7 @@ impl<'p, 'a> Builder<'p, 'a> {
     /// Finds small patterns that will drop most of its rows.
     fn add_filters(&mut self) -> Result<()> {
         let (cx, join) = (self.cx, self.place.join);
-        if !self.star.has_options || self.rows() < (cx.full_rows() / BATCH_ROWS_PER_FILTERED_ROW) as f64 {
+        if self.rows() < (cx.full_rows() / BATCH_ROWS_PER_FILTERED_ROW) as f64 {
             return Ok(());
         }
         for var in (&self.star.certain - self.place.bound).iter() {
@@ -481,9 +465,4 @@ impl<'p, 'a> Builder<'p, 'a> {
     fn are_few(&self, rows: f64) -> bool {
         rows <= self.cx.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64
     }
-}
-
-/// An older view does not know the union, and counts the graph of the settings among all named graphs.
-fn can_send(cx: Cx<'_>, triple: &Triple) -> bool {
-    triple.graphs.listed().is_some() || cx.views_know_union()
 }

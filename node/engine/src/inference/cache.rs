@@ -47,7 +47,7 @@ pub async fn schema_of(cx: Cx<'_>) -> Result<Arc<Schema>> {
             Some(cached) => cached.schema,
             None => schemas.read(cx, key, None, at).await?,
         }
-    } else if let Some(views) = cx.data.fragments().filter(|views| views.take_options()) {
+    } else if let Some(views) = cx.data.fragments() {
         at_api_node(cx, key, views).await?
     } else {
         Arc::new(read::schema(cx, key.0, &key.1).await?)

@@ -8,9 +8,11 @@ use crate::context::{Context, Cx, Options};
 use crate::dataset::Dataset;
 use crate::meter::Meter;
 use crate::provider::terms_with;
-use crate::{Data, Event, Query, QueryError, Result, Summary};
+use crate::task::empty_query;
+use crate::{Data, Event, QueryError, Result, Summary};
 use async_fn_stream::try_fn_stream;
 use beam_rdf::convert::from_oxrdf;
+use beam_sparql::algebra;
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::settings::Inference;
 use beam_wire::{Term, TermId, codec};
@@ -42,9 +44,9 @@ const UNSUPPORTED: [(&str, &str); 3] = [
 type Finding = (TermId, TermId, &'static str);
 
 /// The default graph of the query must be the union.
-pub fn check<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
+pub fn check(graphs: Option<algebra::Dataset>, data: &dyn Data, options: Options) -> BoxStream<'_, Result<Event>> {
     Box::pin(try_fn_stream(move |out| async move {
-        let dataset = Dataset::of(&query.algebra, &options.limits);
+        let dataset = Dataset::of(&empty_query(graphs), &options.limits);
         let cx = &Context::new(data, options, dataset);
         let schema = schema_of(cx).await?;
         let mut findings = unsupported(cx).await?;

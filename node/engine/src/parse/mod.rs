@@ -81,7 +81,7 @@ impl<'a> Text<'a> {
             let mut rewriter = Rewriter::new(meter);
             rewriter.pattern(&mut query.pattern)?;
             calls_out = rewriter.calls_out;
-            query.dataset = self.given_dataset(meter)?.or(query.dataset);
+            query.dataset = given_dataset(self.dataset, meter)?.or(query.dataset);
             Ok(query)
         })
         .await?;
@@ -124,22 +124,26 @@ impl<'a> Text<'a> {
             Operation::Modify(modify) if modify.using.is_some() => {
                 "the update has USING or WITH, and the request names a dataset, too: keep only one"
             }
-            Operation::Modify(modify) => return self.given_dataset(meter).map(|given| modify.using = given),
+            Operation::Modify(modify) => return given_dataset(self.dataset, meter).map(|given| modify.using = given),
             _ => return Ok(()),
         };
         Err(QueryError::Invalid(conflict.into()))
     }
+}
 
-    fn given_dataset(&self, meter: &Meter<'_>) -> Result<Option<algebra::Dataset>, QueryError> {
-        let Some(dataset) = self.dataset else { return Ok(None) };
-        let graph = |iri: &String| {
-            meter.take(size_of::<String>() + iri.len())?;
-            meter.spend(IRI_BYTE_STEPS * iri.len())?;
-            check_iri(iri).map_err(QueryError::Invalid)
-        };
-        let graphs = |iris: &[String]| iris.iter().map(graph).collect::<Result<Vec<_>, _>>();
-        Ok(Some(algebra::Dataset { default: graphs(&dataset.default)?, named: Some(graphs(&dataset.named)?) }))
-    }
+/// The dataset that a request names beside its text.
+pub(crate) fn given_dataset(
+    dataset: Option<&Dataset>,
+    meter: &Meter<'_>,
+) -> Result<Option<algebra::Dataset>, QueryError> {
+    let Some(dataset) = dataset else { return Ok(None) };
+    let graph = |iri: &String| {
+        meter.take(size_of::<String>() + iri.len())?;
+        meter.spend(IRI_BYTE_STEPS * iri.len())?;
+        check_iri(iri).map_err(QueryError::Invalid)
+    };
+    let graphs = |iris: &[String]| iris.iter().map(graph).collect::<Result<Vec<_>, _>>();
+    Ok(Some(algebra::Dataset { default: graphs(&dataset.default)?, named: Some(graphs(&dataset.named)?) }))
 }
 
 /// Removes [`EXPLICIT`], which names no graph, and returns whether it was there.
@@ -150,7 +154,7 @@ fn take_explicit(dataset: &mut Option<algebra::Dataset>) -> bool {
     was_there
 }
 
-async fn metered<T>(
+pub(crate) async fn metered<T>(
     limits: &Limits,
     env: &Env,
     parse: impl FnMut(&Meter<'_>) -> Result<T, QueryError>,

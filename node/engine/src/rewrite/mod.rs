@@ -94,8 +94,6 @@ listed! {
         Weights,
         /// MIN, MAX and ORDER BY with LIMIT go through the objects of a predicate in their order, and stop when they have enough rows.
         OrderedScan,
-        /// Fragments also take OPTIONAL, UNION, BIND, aggregates, limits, semi-join filters, and patterns with one object.
-        FragmentOptions,
         /// A large join in a view runs on its idle cores, too.
         IdleCores,
         /// CONTAINS, STRSTARTS, STRENDS and REGEX add the candidates of a text index, so that the join can look them up.

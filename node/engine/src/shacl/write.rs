@@ -8,15 +8,16 @@ use crate::compile::prepared::prepare;
 use crate::context::{Context, Options, lock};
 use crate::dataset::Dataset;
 use crate::meter::Meter;
+use crate::task::empty_query;
 use crate::update::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
 use crate::{BATCH_MAX, DefaultGraph, Held, Limits, Memory, QueryError, Reads, Remote, Result, Source};
-use beam_sparql::algebra::{self, Form};
 use beam_wire::command::{AccessPath, Builder, FactRef};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::settings::RESERVED;
 use beam_wire::shacl::{ValidationReport, Violation};
 use beam_wire::{CallError, Fact, Term, TermId, codec};
+use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A refusal has so many results at most. Two reports of this size fit into an error.
@@ -147,7 +148,18 @@ impl Write {
     }
 
     /// Returns the read set within which the result holds. The error for data that does not conform is a [`Violation`].
-    pub async fn validate(
+    pub fn validate<'a>(
+        &'a self,
+        shapes: &'a Shapes,
+        affected: &'a Affected,
+        source: &'a dyn Source,
+        limits: Limits,
+        env: &'a Env,
+    ) -> BoxFuture<'a, Result<Vec<u64>>> {
+        Box::pin(self.check(shapes, affected, source, limits, env))
+    }
+
+    async fn check(
         &self,
         shapes: &Shapes,
         affected: &Affected,
@@ -159,7 +171,7 @@ impl Write {
             return Ok(Vec::new());
         }
         let limits = Limits { default_graph: DefaultGraph { is_union: true, is_setting: false }, ..limits };
-        let query = algebra::Query { form: Form::Ask, dataset: None, pattern: Default::default(), base: None };
+        let query = empty_query(None);
         let source = &Overlay::new(source, &self.data);
         let data = Remote { source, facts_max: limits.facts_max, sizes: env.sizes().clone() };
         let dataset = Dataset::of(&query, &limits);

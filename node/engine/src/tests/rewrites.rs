@@ -15,8 +15,7 @@ fn the_script_shows_each_rewrite() {
     goldenscript::run(&mut script, "src/rewrite/script").unwrap();
     let required = Rewrite::ALL.iter().map(|rewrite| format!("{rewrite:?}"));
     // These need views. `tests/tests/plans/` shows the first two.
-    let in_views =
-        [Optimization::OrderedScan, Optimization::FragmentOptions, Optimization::IdleCores, Optimization::TextFilters];
+    let in_views = [Optimization::OrderedScan, Optimization::IdleCores, Optimization::TextFilters];
     let optional = Optimization::ALL
         .iter()
         .filter(|optimization| !in_views.contains(optimization))

@@ -452,7 +452,7 @@ fn only_facts_that_change_are_counted() {
         ("DELETE WHERE { :nobody ?p ?o }", 0, 0),
     ] {
         let effect =
-            run(ChangedFacts::of(&plan(&source, update).unwrap(), &Limits::default()).unwrap().effect(&source))
+            run(ChangedFacts::of(&plan(&source, update).unwrap(), &Limits::default()).unwrap().effect(&source, 0))
                 .unwrap();
         assert_eq!(effect, Effect { inserted, deleted, exact: true }, "{update}");
     }
@@ -460,7 +460,7 @@ fn only_facts_that_change_are_counted() {
     let effect =
         run(ChangedFacts::of(&plan(&source, &format!("INSERT DATA {{ {many} }}")).unwrap(), &Limits::default())
             .unwrap()
-            .effect(&source))
+            .effect(&source, 0))
         .unwrap();
     assert_eq!(effect, Effect { inserted: 70_000, deleted: 0, exact: false });
 }

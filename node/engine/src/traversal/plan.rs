@@ -89,7 +89,7 @@ impl<'a> Planner<'a> {
             Action::Path(path) => path.edges.iter().find_map(|edge| edge.triple.as_ref()?.property()),
             _ => None,
         };
-        let Some((graphs, _)) = property.filter(|(graphs, _)| !graphs.are_several() || cx.views_know_union()) else {
+        let Some((graphs, _)) = property else {
             return Ok(None);
         };
         let mut reached = bound & &join.mentioned_by(pending);

@@ -1,10 +1,12 @@
 //! How many facts an update changes. Inserting a fact that exists changes nothing, nor does deleting one that doesn't.
 
-use super::Changes;
+use super::{Changes, Large};
+use crate::dataset::includes;
+use crate::rights::only;
 use crate::{BATCH_MAX, Held, Limits, Memory, QueryError, Source};
 use beam_rdf::read::Quad;
 use beam_wire::TermId;
-use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::api::Effect;
 
 /// The most facts of an update whose existence is looked up: 16 look-ups.
@@ -14,29 +16,59 @@ const CHECKED_MAX: usize = 16 * BATCH_MAX;
 pub struct ChangedFacts {
     /// The effect if each of them is a change.
     most: Effect,
-    /// The inserted and the deleted facts. None if they are too many to be looked up.
-    patterns: Option<[Vec<Pattern>; 2]>,
+    /// None if the facts are too many to be looked up.
+    patterns: Option<Patterns>,
     _held: Held,
+}
+
+/// One pattern for each fact.
+#[derive(Default)]
+struct Patterns {
+    /// The inserts and the deletes outside of the graphs that are cleared.
+    inserts: Vec<Pattern>,
+    deletes: Vec<Pattern>,
+    inserts_into_cleared: Vec<Pattern>,
 }
 
 impl ChangedFacts {
     /// They count against the memory of the node's queries.
-    pub fn of(Changes { inserts, deletes, .. }: &Changes, limits: &Limits) -> Result<ChangedFacts, QueryError> {
-        let most = Effect { inserted: inserts.len() as u64, deleted: deletes.len() as u64, exact: false };
-        let checked = Some(inserts.len() + deletes.len()).filter(|facts| *facts <= CHECKED_MAX);
+    pub fn of(Changes { inserts, deletes, large, .. }: &Changes, limits: &Limits) -> Result<ChangedFacts, QueryError> {
+        let (inserted, deleted) = match large {
+            Some(large) => (large.planned.inserts.len(), large.planned.deletes.len()),
+            None => (inserts.len(), deletes.len()),
+        };
+        let most = Effect { inserted: inserted as u64, deleted: deleted as u64, exact: false };
         let mut held = Memory::new(limits.memory_bytes_max, limits.pool.clone()).hold("its changes");
-        held.resize(checked.unwrap_or(0) * size_of::<Pattern>())?;
-        let patterns = checked.map(|_| [inserts, deletes].map(|quads| quads.iter().map(pattern).collect()));
-        Ok(ChangedFacts { most, patterns, _held: held })
+        if inserted + deleted > CHECKED_MAX {
+            return Ok(ChangedFacts { most, patterns: None, _held: held });
+        }
+
+        held.resize((inserted + deleted) * size_of::<Pattern>())?;
+        let mut patterns = Patterns::default();
+        patterns.inserts.extend(inserts.iter().map(pattern));
+        patterns.deletes.extend(deletes.iter().map(pattern));
+        if let Some(Large { planned, .. }) = large {
+            let is_cleared = |fact: &Fact| planned.clears.iter().any(|graphs| includes(*graphs, &fact.graph));
+            for fact in &planned.inserts {
+                let list = if is_cleared(fact) { &mut patterns.inserts_into_cleared } else { &mut patterns.inserts };
+                list.push(pattern_of_ids(fact));
+            }
+            patterns.deletes.extend(planned.deletes.iter().filter(|fact| !is_cleared(fact)).map(pattern_of_ids));
+        }
+        Ok(ChangedFacts { most, patterns: Some(patterns), _held: held })
     }
 
-    /// Counts the changes that they make to the version of a source.
+    /// Counts the changes that they make to the version of a source, whose cleared graphs have so many facts.
     ///
     /// These look-ups are not in the read set of the update, so they cause no conflicts.
-    pub async fn effect(&self, source: &dyn Source) -> Result<Effect, QueryError> {
-        let Some([inserts, deletes]) = &self.patterns else { return Ok(self.most) };
-        let inserted = self.most.inserted - existing(inserts, source).await?;
-        Ok(Effect { inserted, deleted: existing(deletes, source).await?, exact: true })
+    pub async fn effect(&self, source: &dyn Source, cleared: u64) -> Result<Effect, QueryError> {
+        let Some(Patterns { inserts, deletes, inserts_into_cleared }) = &self.patterns else {
+            return Ok(Effect { deleted: self.most.deleted + cleared, ..self.most });
+        };
+        let restored = existing(inserts_into_cleared, source).await?;
+        let inserted = self.most.inserted - existing(inserts, source).await? - restored;
+        let deleted = existing(deletes, source).await? + cleared.saturating_sub(restored);
+        Ok(Effect { inserted, deleted, exact: true })
     }
 }
 
@@ -54,4 +86,8 @@ fn pattern(Quad { fact, graph }: &Quad) -> Pattern {
     let [subject, predicate, object] = fact.each_ref().map(|term| Some(TermId::of(term)));
     let graph = graph.as_ref().map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph)));
     Pattern { subject, predicate, object, graph }
+}
+
+fn pattern_of_ids(&Fact { subject, predicate, object, graph }: &Fact) -> Pattern {
+    Pattern { subject: Some(subject), predicate: Some(predicate), object: Some(object), graph: only(graph) }
 }

@@ -12,9 +12,8 @@
 //!
 //! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts; DROP equals CLEAR, and never fails.
 //!
-//! Changes that do not fit into one entry of the log are [`Large`]. A large graph is then cleared by its name, and an operation that maps
-//! facts one by one is left to the caller, who reads them as a [stream](streamed). A small graph is cleared fact by fact, so that only
-//! transactions that have read these facts are in conflict with it.
+//! Changes that do not fit into one entry of the log are [`Large`], and so are those that clear graphs by name. An operation that
+//! maps many facts one by one is left to the caller, who reads them as a [stream](streamed).
 
 pub mod answer;
 mod effect;
@@ -38,12 +37,13 @@ use crate::{BATCH_MAX, Limits, Memory, Options, Query, QueryError, Source, Updat
 use answer::{Answer, evaluate};
 use beam_rdf::read::Quad;
 use beam_sparql::algebra::{self, Form, Graphs, Modify, Operation, Quads};
-use beam_wire::command::{FactRef, Transact};
+use beam_wire::command::{CLEARS_MAX, FactRef, Transact};
 use beam_wire::env::{Env, Size};
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use beam_wire::settings::{QuerySettings, RESERVED};
 use beam_wire::{Term, TermId};
 use fact_map::FactMap;
+use futures::future::BoxFuture;
 use overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
 use oxrdf::NamedNode;
 use std::collections::{BTreeSet, HashMap};
@@ -56,6 +56,10 @@ const OPERATION_STEPS: usize = 20_000;
 
 /// Facts that are larger together, each with copies of its terms, are [`Large`] changes, which have each term once.
 const QUADS_BYTES_MAX: usize = 32 << 20;
+
+/// An update clears so many graphs by name without looking at them. An entry cannot name any number of graphs, so
+/// further ones are cleared fact by fact if they are small.
+pub const BLIND_CLEARS_MAX: usize = CLEARS_MAX / 2;
 
 /// The changes of an update.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -98,7 +102,16 @@ impl Update {
 }
 
 /// Plans an update at the source's version.
-pub async fn plan_update(
+pub fn plan_update<'a>(
+    update: &'a Update,
+    source: &'a dyn Source,
+    limits: Limits,
+    env: &'a Env,
+) -> BoxFuture<'a, Result<Changes, QueryError>> {
+    Box::pin(plan_within_deadline(update, source, limits, env))
+}
+
+async fn plan_within_deadline(
     update: &Update,
     source: &dyn Source,
     limits: Limits,
@@ -365,6 +378,12 @@ impl Plan<'_> {
         self.override_graphs(graph)?;
         self.index_inserts().await?;
 
+        if self.limits.entry_facts_max.is_some() && self.planned.clears.len() < BLIND_CLEARS_MAX {
+            self.meter.prepare_for(FACT_STEPS / 10 * self.planned.deletes.len()).await?;
+            self.planned.clear(graph);
+            return Ok(());
+        }
+
         let pattern = Pattern { subject: None, predicate: None, object: None, graph };
         match self.look_up(pattern).await? {
             Some(facts) => {
@@ -410,8 +429,10 @@ impl Plan<'_> {
                 self.meter.prepare_for(4 * bytes).await?;
             }
         }
-        if is_large {
+        if too_many || !self.streamed.is_empty() {
             self.env.sizes().note_reached(Size::EntryFacts);
+        }
+        if is_large {
             let large = Some(Large { planned: self.planned, maps: self.streamed });
             return Ok(Changes { large, reads, ..Changes::default() });
         }

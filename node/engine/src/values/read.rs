@@ -39,7 +39,7 @@ impl Context<'_> {
 
     /// Asks the views for the languages in some columns. A few texts cost no more than their languages, and the result may need them.
     pub async fn fetch_languages(&self, batch: &Batch, vars: &Bits) -> Result<()> {
-        let Some(views) = self.data.fragments().filter(|views| views.take_options()) else { return Ok(()) };
+        let Some(views) = self.data.fragments() else { return Ok(()) };
         let mut ids = Vec::from_iter(vars.iter().filter_map(|var| batch.get(var)).flatten().copied());
         ids.sort_unstable();
         ids.dedup();

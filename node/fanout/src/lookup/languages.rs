@@ -3,8 +3,7 @@
 use super::Lookups;
 use super::terms::TermsById;
 use crate::{Question, Topic};
-use beam_remote::view::{View, Views};
-use beam_wire::message::fragment::ViewLanguages;
+use beam_wire::message::request::{TermsOptions, TermsRequest};
 use beam_wire::message::view::TermsChunk;
 use beam_wire::{CallError, Code, Range, Term, TermId, codec};
 use futures::future::try_join_all;
@@ -12,7 +11,7 @@ use futures::future::try_join_all;
 /// No type byte has this bit.
 const LANGUAGE_BIT: u8 = 0x80;
 
-impl<V: Views> Lookups<'_, V> {
+impl Lookups<'_> {
     /// See [`Fragments::languages`](beam_engine::Fragments::languages).
     pub(super) async fn ask_for_languages(&self, ids: Vec<TermId>) -> Result<Vec<Option<TermId>>, CallError> {
         let mut languages = vec![None; ids.len()];
@@ -43,23 +42,19 @@ fn cache_key(mut id: TermId) -> TermId {
 struct LanguagesById(TermsById<'static>);
 
 impl Question for LanguagesById {
-    type Call = ViewLanguages;
+    type Call = TermsRequest;
     type Found = (TermId, Term);
 
     fn topic(&self) -> Topic<'_> {
         self.0.topic()
     }
 
-    fn accepts(&self, view: &View) -> bool {
-        view.record.runs_fragments()
+    fn request(&self, range: Range) -> TermsRequest {
+        TermsRequest { options: TermsOptions { languages_only: true }, ..self.0.request(range) }
     }
 
-    fn request(&self, range: Range) -> ViewLanguages {
-        ViewLanguages { terms: self.0.request(range) }
-    }
-
-    fn take(&self, request: &ViewLanguages, reply: TermsChunk) -> Result<Vec<Self::Found>, CallError> {
-        let found = reply.terms.into_iter().map(|(number, tag)| Some((*request.terms.ids.get(number as usize)?, tag)));
+    fn take(&self, request: &TermsRequest, reply: TermsChunk) -> Result<Vec<Self::Found>, CallError> {
+        let found = reply.terms.into_iter().map(|(number, tag)| Some((*request.ids.get(number as usize)?, tag)));
         let unasked = || CallError::elsewhere(Code::Internal, "the view sent a language that was not asked for");
         found.collect::<Option<_>>().ok_or_else(unasked)
     }

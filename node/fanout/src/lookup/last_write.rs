@@ -2,11 +2,12 @@
 
 use super::Lookups;
 use crate::{Question, Topic};
-use beam_remote::view::{Asking, View, Views};
+use beam_remote::view::{Asking, View};
+use beam_wire::message::Kind;
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::{CallError, Code, Range};
 
-impl<V: Views> Lookups<'_, V> {
+impl Lookups<'_> {
     pub(super) async fn ask_for_last_write(&self, request: ViewLastWrite) -> Result<LastWrite, CallError> {
         let mut answer = self.fanout.ask(&request, self.deadline, &self.tally).await?;
         answer.found.pop().ok_or_else(|| CallError::elsewhere(Code::Internal, "the view named no last write"))
@@ -22,7 +23,7 @@ impl Question for ViewLastWrite {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        view.record.runs_fragments()
+        view.supports(Kind::ViewLastWrite)
     }
 
     fn request(&self, _: Range) -> ViewLastWrite {

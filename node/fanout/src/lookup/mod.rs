@@ -1,9 +1,9 @@
 //! Looks up facts and terms for one query at one version, by asking views.
 
 mod facts;
+mod fragments;
 mod languages;
 mod last_write;
-mod pieces;
 pub(crate) mod scan;
 mod search;
 mod statistics;
@@ -11,7 +11,7 @@ mod term_cache;
 pub(crate) mod terms;
 mod traversals;
 
-pub use pieces::HarmlessPieces;
+pub use fragments::HarmlessPieces;
 pub use search::has_text_indexes;
 pub use statistics::Estimates;
 pub use term_cache::{TermCache, text_bytes};
@@ -21,25 +21,26 @@ use crate::{Fanout, Tally};
 use beam_engine::{FactPages, Found, Fragments, Source};
 use beam_remote::view::Views;
 use beam_wire::fact::Pattern;
+use beam_wire::message::Kind;
 use beam_wire::settings::TextIndex;
-use beam_wire::{CallError, Fact, Point, Range, Term, TermId, Version};
+use beam_wire::{CallError, Code, Fact, Point, Range, Term, TermId, Version};
 use facts::Keys;
 use futures::future::{BoxFuture, try_join_all};
-use terms::TermsById;
+use terms::{BytesLimit, TermsById};
 use tokio::time::Instant;
 
 /// Looks up what one query needs.
-pub struct Lookups<'a, V> {
+pub struct Lookups<'a> {
     /// The views that are asked.
-    pub fanout: &'a Fanout<V>,
+    pub fanout: &'a Fanout,
     /// Terms that any query has asked for before.
     pub terms: &'a TermCache,
     /// The version that every question is about.
     pub at: Version,
     /// Statistics that any query has asked for before.
     pub estimates: &'a Estimates,
-    /// All views run pieces.
-    pub runs_pieces: bool,
+    /// All views ran fragments when the query began. Otherwise it is answered from look-ups and scans.
+    pub runs_fragments: bool,
     /// The deadline of the query.
     pub deadline: Instant,
     /// Its limit of memory.
@@ -52,7 +53,36 @@ pub struct Lookups<'a, V> {
     pub harmless: &'a HarmlessPieces,
 }
 
-impl<V: Views> Source for Lookups<'_, V> {
+impl Lookups<'_> {
+    /// As [`Source::terms`]; none if those that are not cached take more than so many bytes.
+    pub async fn terms_within(
+        &self,
+        ids: Vec<TermId>,
+        bytes_max: usize,
+    ) -> Result<Option<Vec<(TermId, Term)>>, CallError> {
+        let limit = BytesLimit { received: 0.into(), max: bytes_max };
+        match self.ask_for_terms(ids, Some(&limit)).await {
+            Err(error) if error.code == Code::QueryTooLarge => Ok(None),
+            terms => terms.map(Some),
+        }
+    }
+
+    async fn ask_for_terms(
+        &self,
+        ids: Vec<TermId>,
+        limit: Option<&BytesLimit>,
+    ) -> Result<Vec<(TermId, Term)>, CallError> {
+        let (mut known, unknown) = self.terms.find(ids);
+        let questions = TermsById::split(&unknown, self.at, limit);
+        let asked = questions.iter().map(|q| self.fanout.ask(q, self.deadline, &self.tally));
+        let found: Vec<(TermId, Term)> = try_join_all(asked).await?.into_iter().flat_map(|a| a.found).collect();
+        self.terms.keep(&found);
+        known.extend(found);
+        Ok(known)
+    }
+}
+
+impl Source for Lookups<'_> {
     fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
         Box::pin(async move {
             let keys = Keys::sort(patterns);
@@ -68,7 +98,7 @@ impl<V: Views> Source for Lookups<'_, V> {
     }
 
     fn scan(&self, pattern: Pattern) -> Option<FactPages<'_>> {
-        self.runs_pieces.then(|| scan::scan(self, pattern))
+        self.fanout.all_support(Kind::ViewScan).then(|| scan::scan(self, pattern))
     }
 
     fn cached_terms(&self, ids: &[TermId], found: &mut dyn FnMut(usize, &[u8])) {
@@ -80,19 +110,11 @@ impl<V: Views> Source for Lookups<'_, V> {
     }
 
     fn fragments(&self) -> Option<&dyn Fragments> {
-        if self.runs_pieces { Some(self) } else { None }
+        if self.runs_fragments { Some(self) } else { None }
     }
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
-        Box::pin(async move {
-            let (mut known, unknown) = self.terms.find(ids);
-            let questions = TermsById::split(&unknown, self.at, None);
-            let asked = questions.iter().map(|q| self.fanout.ask(q, self.deadline, &self.tally));
-            let found: Vec<(TermId, Term)> = try_join_all(asked).await?.into_iter().flat_map(|a| a.found).collect();
-            self.terms.keep(&found);
-            known.extend(found);
-            Ok(known)
-        })
+        Box::pin(self.ask_for_terms(ids, None))
     }
 }
 

@@ -4,7 +4,7 @@ use super::Lookups;
 use crate::{Fanout, Question, Tally, Topic, ranges_of};
 use async_fn_stream::try_fn_stream;
 use beam_engine::FactPages;
-use beam_remote::view::{Asking, Views};
+use beam_remote::view::Asking;
 use beam_segments::Order;
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
@@ -13,13 +13,13 @@ use beam_wire::message::view::LookupChunk;
 use beam_wire::{CallError, Code, Fact, Range, Space, Version};
 use tokio::time::Instant;
 
-pub fn scan<'a, V: Views>(source: &'a Lookups<'_, V>, pattern: Pattern) -> FactPages<'a> {
+pub fn scan<'a>(source: &'a Lookups<'_>, pattern: Pattern) -> FactPages<'a> {
     pages(source.fanout, source.at, pattern, &source.tally, || source.deadline)
 }
 
 /// `deadline` is asked before each page.
-pub fn pages<'a, V: Views>(
-    fanout: &'a Fanout<V>,
+pub fn pages<'a>(
+    fanout: &'a Fanout,
     at: Version,
     pattern: Pattern,
     tally: &'a Tally,

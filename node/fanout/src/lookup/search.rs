@@ -5,6 +5,7 @@ use crate::exposure::Exposure;
 use crate::{Question, Topic};
 use beam_engine::Source;
 use beam_remote::view::{Asking, View, Views};
+use beam_wire::message::Kind;
 use beam_wire::message::search::{Search, SearchReply, ViewSearch};
 use beam_wire::settings::TextIndex;
 use beam_wire::{CallError, Range, Space, Version};
@@ -32,10 +33,10 @@ pub struct KnownIndexes {
 pub fn has_text_indexes(view: &View) -> bool {
     let ranges =
         |space| view.status.serves.iter().filter(move |served| served.space == space).map(|served| served.range);
-    view.record.runs_fragments() && Space::ALL.into_iter().all(|space| ranges(space).eq(ranges(Space::Object)))
+    view.supports(Kind::ViewSearch) && Space::ALL.into_iter().all(|space| ranges(space).eq(ranges(Space::Object)))
 }
 
-impl<V: Views> Lookups<'_, V> {
+impl Lookups<'_> {
     pub(super) async fn read_text_indexes(&self, is_exact: bool) -> Result<Vec<TextIndex>, CallError> {
         let last = || self.estimates.indexes.last.lock().expect("no holder panics");
         let now = self.fanout.env.now();

@@ -5,6 +5,7 @@ use crate::{Question, Topic};
 use beam_engine::BATCH_MAX;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::fact::Pattern;
+use beam_wire::message::Kind;
 use beam_wire::message::fragment::{ObjectSample, ViewSample};
 use beam_wire::message::query::{Estimate, ViewEstimate};
 use beam_wire::{CallError, Range, Space, TermId, Version};
@@ -30,7 +31,7 @@ pub struct Estimates {
 /// Each with the number of facts that all views had then.
 type Known<K, T> = Mutex<HashMap<K, (u64, T)>>;
 
-impl<V: Views> Lookups<'_, V> {
+impl Lookups<'_> {
     pub(super) async fn ask_for_estimates(&self, patterns: Vec<Pattern>) -> Result<Vec<Estimate>, CallError> {
         let question = |asked| Statistics { at: self.at, asked };
         self.known_or_asked(&self.estimates.patterns, PATTERNS_MAX, patterns, question, unite).await
@@ -118,7 +119,7 @@ impl Question for Samples {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        view.record.runs_fragments()
+        view.supports(Kind::ViewSample)
     }
 
     fn request(&self, range: Range) -> ViewSample {

@@ -3,7 +3,8 @@
 use super::{in_range, text_bytes};
 use crate::{Question, Topic, ranges_of};
 use beam_remote::view::Asking;
-use beam_wire::message::view::{KEYS_MAX, TermsChunk, ViewTerms};
+use beam_wire::message::request::TermsRequest;
+use beam_wire::message::view::{KEYS_MAX, TermsChunk};
 use beam_wire::{CallError, Code, Point, Range, Space, Term, TermId, Version};
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -36,19 +37,19 @@ impl<'a> TermsById<'a> {
 }
 
 impl Question for TermsById<'_> {
-    type Call = ViewTerms;
+    type Call = TermsRequest;
     type Found = (TermId, Term);
 
     fn topic(&self) -> Topic<'_> {
         Topic { asking: Asking::Terms, at: self.at, space: Some(Space::Term), wanted: &self.wanted }
     }
 
-    fn request(&self, range: Range) -> ViewTerms {
+    fn request(&self, range: Range) -> TermsRequest {
         let ids = in_range(&self.ids, range, |(point, _)| *point).iter().map(|(_, id)| *id).collect();
-        ViewTerms { at: self.at, ids }
+        TermsRequest { at: self.at, ids, options: Default::default() }
     }
 
-    fn take(&self, request: &ViewTerms, reply: TermsChunk) -> Result<Vec<(TermId, Term)>, CallError> {
+    fn take(&self, request: &TermsRequest, reply: TermsChunk) -> Result<Vec<(TermId, Term)>, CallError> {
         let terms = reply.terms.into_iter().map(|(number, term)| match request.ids.get(number as usize) {
             // An id is the hash of its term. A wrong term would be cached for all queries.
             Some(id) if TermId::of(&term) == *id => Ok((*id, term)),
@@ -72,7 +73,7 @@ impl Question for TermsById<'_> {
     }
 
     /// Ids come from facts, whose terms were written with them, so a view that lacks one may be damaged.
-    fn expects(&self, request: &ViewTerms) -> usize {
+    fn expects(&self, request: &TermsRequest) -> usize {
         request.ids.len()
     }
 }

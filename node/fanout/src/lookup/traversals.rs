@@ -1,10 +1,9 @@
 //! Asks the views that hold some nodes to traverse from them.
 
 use crate::{Question, Topic, ranges_of};
-use beam_engine::Graphs;
 use beam_remote::view::{Asking, View};
-use beam_wire::message::options::ViewTraverseWith;
-use beam_wire::message::query::{AdjacencyLists, Traversal, ViewTraverse};
+use beam_wire::message::query::{AdjacencyLists, Traversal};
+use beam_wire::message::request::{TraverseOptions, TraverseRequest};
 use beam_wire::message::view::Served;
 use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
 
@@ -19,20 +18,21 @@ pub(super) fn traverses(view: &View) -> bool {
 pub(super) struct Neighbours<'a> {
     at: Version,
     traversal: &'a Traversal,
-    /// Of each node.
+    options: TraverseOptions,
+    /// The point of each node.
     points: Vec<Point>,
     wanted: Vec<Range>,
 }
 
 impl Neighbours<'_> {
-    pub(super) fn new(at: Version, traversal: &Traversal) -> Neighbours<'_> {
+    pub(super) fn new(at: Version, traversal: &Traversal, options: TraverseOptions) -> Neighbours<'_> {
         let points: Vec<Point> = traversal.nodes.iter().map(|(_, node)| node.point()).collect();
-        Neighbours { at, traversal, wanted: ranges_of(points.iter().copied()), points }
+        Neighbours { at, traversal, options, wanted: ranges_of(points.iter().copied()), points }
     }
 }
 
 impl Question for Neighbours<'_> {
-    type Call = ViewTraverse;
+    type Call = TraverseRequest;
     type Found = AdjacencyLists;
 
     fn topic(&self) -> Topic<'_> {
@@ -43,7 +43,7 @@ impl Question for Neighbours<'_> {
         traverses(view)
     }
 
-    fn request(&self, range: Range) -> ViewTraverse {
+    fn request(&self, range: Range) -> TraverseRequest {
         let Traversal { graph, transitions, nodes } = self.traversal;
         let nodes = nodes.iter().zip(&self.points).filter(|(_, point)| range.contains(**point));
         let traversal = Traversal {
@@ -51,10 +51,10 @@ impl Question for Neighbours<'_> {
             transitions: transitions.clone(),
             nodes: nodes.map(|(node, _)| *node).collect(),
         };
-        ViewTraverse { at: self.at, range, traversal }
+        TraverseRequest { at: self.at, range, traversal, options: self.options.clone() }
     }
 
-    fn take(&self, _: &ViewTraverse, reply: AdjacencyLists) -> Result<Vec<AdjacencyLists>, CallError> {
+    fn take(&self, _: &TraverseRequest, reply: AdjacencyLists) -> Result<Vec<AdjacencyLists>, CallError> {
         let has_predicate =
             |position: u32| self.traversal.transitions.get(position as usize).is_some_and(|by| by.predicate.is_some());
         let ids: u64 = reply.lists.iter().map(|(_, neighbours)| 1 + u64::from(*neighbours)).sum();
@@ -65,33 +65,6 @@ impl Question for Neighbours<'_> {
         } else {
             Err(CallError::elsewhere(Code::Internal, "the view sent lists that do not fit the traversal"))
         }
-    }
-}
-
-/// The same question in several graphs.
-pub(super) struct MergedNeighbours<'a> {
-    pub neighbours: Neighbours<'a>,
-    pub graphs: &'a Graphs,
-}
-
-impl Question for MergedNeighbours<'_> {
-    type Call = ViewTraverseWith;
-    type Found = AdjacencyLists;
-
-    fn topic(&self) -> Topic<'_> {
-        self.neighbours.topic()
-    }
-
-    fn accepts(&self, view: &View) -> bool {
-        view.record.knows_union() && self.neighbours.accepts(view)
-    }
-
-    fn request(&self, range: Range) -> ViewTraverseWith {
-        ViewTraverseWith { traverse: self.neighbours.request(range), graphs: self.graphs.ids() }
-    }
-
-    fn take(&self, request: &ViewTraverseWith, reply: AdjacencyLists) -> Result<Vec<AdjacencyLists>, CallError> {
-        self.neighbours.take(&request.traverse, reply)
     }
 }
 
@@ -114,7 +87,7 @@ mod tests {
         let stays = Transition { from: 0, to: None, predicate: None, inverse: false, required: None };
         let transitions = vec![Transition { predicate: Some(TermId([1; 17])), ..stays }, stays];
         let traversal = Traversal { graph: TermId::DEFAULT_GRAPH, transitions, nodes: Vec::new() };
-        let question = Neighbours::new(Version { epoch: Epoch(1), index: LogIndex(1) }, &traversal);
+        let question = Neighbours::new(Version { epoch: Epoch(1), index: LogIndex(1) }, &traversal, Default::default());
         let fits = |(list, bytes): ((u32, u32), usize)| {
             let reply = AdjacencyLists { lists: vec![list], ids: vec![1; bytes].into() };
             question.take(&question.request(Range::ALL), reply).is_ok()

@@ -21,6 +21,7 @@ use beam_engine::FactPages;
 use beam_remote::view::Views;
 use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::Kind;
 use beam_wire::{CallError, Fact, Term, TermId, Version};
 use facts::Facts;
 use foldhash::HashMap;
@@ -128,22 +129,17 @@ pub fn with_terms<V: Views>(
 }
 
 /// The facts of the wanted graphs in pages, if that costs less than a copy: for one named graph, from views that send pages.
-pub fn graph_facts<'a, V: Views>(
-    env: &'a Env,
-    fanout: &'a Fanout<V>,
-    wanted: Wanted,
-    tally: &'a Tally,
-) -> Option<FactPages<'a>> {
-    let send_pages = || fanout.views().table().iter().all(|view| view.record.runs_queries());
+pub fn graph_facts<'a>(env: &'a Env, fanout: &'a Fanout, wanted: Wanted, tally: &'a Tally) -> Option<FactPages<'a>> {
+    let send_pages = || fanout.all_support(Kind::ViewScan);
     let pattern = Pattern { subject: None, predicate: None, object: None, graph: wanted.graphs };
     (matches!(wanted.graphs, GraphPattern::Named(_)) && send_pages())
         .then(|| scan::pages(fanout, wanted.at, pattern, tally, move || env.now() + wanted.idle))
 }
 
 /// As [`with_terms`] for such pages, with the connections and the cache of an api node.
-pub fn pages_with_terms<'a, V: Views>(
+pub fn pages_with_terms<'a>(
     env: &'a Env,
-    fanout: &'a Fanout<V>,
+    fanout: &'a Fanout,
     cache: &'a TermCache,
     wanted: Wanted,
     mut pages: FactPages<'a>,
@@ -158,14 +154,14 @@ pub fn pages_with_terms<'a, V: Views>(
 }
 
 /// Divides facts into batches. These shrink while their terms are too large, and grow again afterwards.
-struct Batches<'a, V> {
-    terms: Terms<'a, V>,
+struct Batches<'a> {
+    terms: Terms<'a>,
     sizes: Sizes,
     at_once: usize,
 }
 
-impl<'a, V: Views> Batches<'a, V> {
-    fn new(env: &Env, terms: Terms<'a, V>) -> Batches<'a, V> {
+impl<'a> Batches<'a> {
+    fn new(env: &Env, terms: Terms<'a>) -> Batches<'a> {
         Batches { terms, sizes: env.sizes().clone(), at_once: env.sizes().get(Size::ExportFacts) }
     }
 

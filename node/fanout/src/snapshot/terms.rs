@@ -17,11 +17,11 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// Looks up terms at one version.
-pub struct Terms<'a, V> {
+pub struct Terms<'a> {
     env: Env,
     at: Version,
     idle: Duration,
-    fanout: &'a Fanout<V>,
+    fanout: &'a Fanout,
     cache: &'a TermCache,
 }
 
@@ -33,8 +33,8 @@ pub struct Found {
     pub is_small: bool,
 }
 
-impl<'a, V: Views> Terms<'a, V> {
-    pub fn new(env: &Env, fanout: &'a Fanout<V>, cache: &'a TermCache, wanted: Wanted) -> Terms<'a, V> {
+impl<'a> Terms<'a> {
+    pub fn new(env: &Env, fanout: &'a Fanout, cache: &'a TermCache, wanted: Wanted) -> Terms<'a> {
         Terms { env: env.clone(), at: wanted.at, idle: wanted.idle, fanout, cache }
     }
 

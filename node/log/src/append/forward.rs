@@ -4,7 +4,7 @@ use super::Appends;
 use super::queue::{Queue, Queued};
 use crate::consensus::group::{Group, Leader};
 use beam_remote::log::pipeline::Pipeline;
-use beam_wire::error::{CallError, Code};
+use beam_wire::error::CallError;
 use beam_wire::ids::Name;
 use beam_wire::message::log::{BODY_BYTES_MAX, LogAppend};
 use beam_wire::quic::Lane;
@@ -21,18 +21,11 @@ impl Appends {
     /// Forwards proposals until another node leads or the stream breaks. Undecided ones then return to the queue. False
     /// when openraft has ended; its metrics then still name the last leader.
     pub(super) async fn forward(&self, leader: u64, node: &Name) -> Result<bool, CallError> {
-        match self.forward_with(leader, node, true).await {
-            Err(error) if error.code == Code::UnknownKind => self.forward_with(leader, node, false).await,
-            ended => ended,
-        }
-    }
-
-    async fn forward_with(&self, leader: u64, node: &Name, has_marks: bool) -> Result<bool, CallError> {
         let mut replaced = pin!(self.replaced(leader));
         let open = LogAppend { epoch: Some(self.readiness.epoch()?), forwarded: true };
         let opening = async {
             let peer = self.network.peer(node, Lane::Calls).await?;
-            Pipeline::open(&self.group.env, &peer, open, has_marks).await
+            Pipeline::open(&self.group.env, &peer, open).await
         };
         let mut pipeline = tokio::select! { biased;
             runs = &mut replaced => return Ok(runs),

@@ -245,17 +245,10 @@ impl Stream {
 
     /// Appends at one log node until that fails. What it has not answered is to be sent again.
     async fn append_at(&mut self, node: &NodeAddress) -> Result<Ended, CallError> {
-        match self.append_with(node, true).await {
-            Err(error) if error.code == Code::UnknownKind => self.append_with(node, false).await,
-            ended => ended,
-        }
-    }
-
-    async fn append_with(&mut self, node: &NodeAddress, has_marks: bool) -> Result<Ended, CallError> {
         let mut replacement = self.log.replacement(node);
         let opening = async {
             let peer = self.log.peer(node).await?;
-            Pipeline::open(&self.log.env, &peer, LogAppend { epoch: None, forwarded: false }, has_marks).await
+            Pipeline::open(&self.log.env, &peer, LogAppend { epoch: None, forwarded: false }).await
         };
         let mut pipeline = tokio::select! { biased;
             pipeline = opening => pipeline?,

@@ -2,7 +2,7 @@
 
 use super::{RemoteLog, no_log_node};
 use beam_wire::message::Call;
-use beam_wire::message::backup::{BackupReport, Backups, LogBackupNote, LogBackups};
+use beam_wire::message::backup::{BackupReport, Backups};
 use beam_wire::message::log::Place;
 use beam_wire::message::ownership::{DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity};
 use beam_wire::{CallError, Code, Name, Version};
@@ -19,15 +19,9 @@ impl RemoteLog {
 
     /// All that the responding log nodes know of backups. Nodes of older releases know less, or no backups.
     pub async fn backup_details(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
-        let ask = async |node: Name| match self.ask_one(&node, &LogBackupDetails, deadline).await {
-            Err(error) if error.code == Code::UnknownKind => {
-                self.ask_one(&node, &LogBackups { archived: None }, deadline).await.map(DetailedBackups::from)
-            }
-            answer => answer,
-        };
         let mut known = Vec::new();
         let mut failure = no_log_node();
-        for answer in join_all(self.nodes().into_iter().map(|at| ask(at.node))).await {
+        for (_, answer) in self.ask_all(&LogBackupDetails { archived: None }, deadline).await {
             match answer {
                 Ok(backups) => known.push(backups),
                 Err(error) if error.code == Code::UnknownKind => known.push(DetailedBackups::default()),
@@ -38,8 +32,8 @@ impl RemoteLog {
     }
 
     /// Waits until a log node knows that a version can be restored from a backup.
-    pub async fn archived(&self, version: Version, deadline: Instant) -> Result<Backups, CallError> {
-        let (nodes, call) = (self.nodes(), LogBackups { archived: Some(version) });
+    pub async fn archived(&self, version: Version, deadline: Instant) -> Result<DetailedBackups, CallError> {
+        let (nodes, call) = (self.nodes(), LogBackupDetails { archived: Some(version) });
         let mut asked: FuturesUnordered<_> = nodes.iter().map(|at| self.ask_one(&at.node, &call, deadline)).collect();
         let mut failure = no_log_node();
         while let Some(answer) = asked.next().await {
@@ -59,12 +53,7 @@ impl RemoteLog {
         (report, place, activity): (BackupReport, Option<Place>, WriterActivity),
         deadline: Instant,
     ) -> Result<DetailedBackups, CallError> {
-        match self.ask_one(node, &LogBackupUpdate::Report(report.clone(), place, activity), deadline).await {
-            Err(error) if error.code == Code::UnknownKind => {
-                self.ask_one(node, &LogBackupNote::Report(report), deadline).await.map(DetailedBackups::from)
-            }
-            answer => answer,
-        }
+        self.ask_one(node, &LogBackupUpdate::Report(report, place, activity), deadline).await
     }
 
     /// The answer of each log node.

@@ -10,7 +10,6 @@ use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{LogIndex, Version};
 use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals};
 use beam_wire::quic::{CallOptions, ItemWriter, Peer, ReplyReader};
-use futures::future::Either::{self, Left, Right};
 use std::collections::VecDeque;
 use std::pin::pin;
 use tokio::time::Instant;
@@ -26,14 +25,14 @@ pub trait InFlight {
 
 /// A stream of appends to one log node.
 pub struct Pipeline<P> {
-    items: Either<ItemWriter<LogAppendMarked>, ItemWriter<LogAppend>>,
+    items: ItemWriter<LogAppendMarked>,
     sending: bool,
     unanswered: Unanswered<P>,
 }
 
 struct Unanswered<P> {
     env: Env,
-    replies: Either<ReplyReader<LogAppendMarked>, ReplyReader<LogAppend>>,
+    replies: ReplyReader<LogAppendMarked>,
     proposals: VecDeque<P>,
     bytes: usize,
     /// When the node last answered; or, after a pause, when it was sent the first proposal.
@@ -41,15 +40,8 @@ struct Unanswered<P> {
 }
 
 impl<P: InFlight> Pipeline<P> {
-    /// With `has_marks`, the stream to a log node of an earlier release fails with `UnknownKind`.
-    pub async fn open(env: &Env, peer: &Peer, append: LogAppend, has_marks: bool) -> Result<Self, CallError> {
-        let (items, replies) = if has_marks {
-            let (items, replies) = peer.call(&LogAppendMarked { append }, CallOptions::default()).await?.split();
-            (Left(items), Left(replies))
-        } else {
-            let (items, replies) = peer.call(&append, CallOptions::default()).await?.split();
-            (Right(items), Right(replies))
-        };
+    pub async fn open(env: &Env, peer: &Peer, append: LogAppend) -> Result<Self, CallError> {
+        let (items, replies) = peer.call(&LogAppendMarked { append }, CallOptions::default()).await?.split();
         let (env, heard) = (env.clone(), env.now());
         let unanswered = Unanswered { env, replies, proposals: VecDeque::new(), bytes: 0, heard };
         Ok(Self { items, sending: false, unanswered })
@@ -66,10 +58,7 @@ impl<P: InFlight> Pipeline<P> {
         unanswered.bytes += batch.iter().map(P::bytes).sum::<usize>();
         unanswered.proposals.extend(batch);
         *sending = true;
-        let mut sent = pin!(match items {
-            Left(items) => Left(items.send(&frame)),
-            Right(items) => Right(items.send(&frame)),
-        });
+        let mut sent = pin!(items.send(&frame));
         loop {
             tokio::select! { biased;
                 done = &mut sent => {
@@ -128,13 +117,7 @@ impl<P: InFlight> Pipeline<P> {
 
 impl<P: InFlight> Unanswered<P> {
     async fn next(&mut self) -> Result<(), CallError> {
-        let reply = match &mut self.replies {
-            Left(replies) => replies.next().await?,
-            // Marks need command format 3, which is put in force only after all log nodes are upgraded.
-            Right(replies) => {
-                replies.next().await?.map(|appended| AppendedMarked { appended, newest_mark: LogIndex(0) })
-            }
-        };
+        let reply = self.replies.next().await?;
         let Some(AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }) = reply else {
             return Err(CallError::elsewhere(Code::Disconnected, "the log node closed the stream of appends"));
         };

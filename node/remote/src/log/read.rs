@@ -8,7 +8,6 @@
 //! Only a node that is silent altogether, or cut off from the majority, is left at once ([`super::contact`]).
 
 use super::contact::Replacement;
-use super::frames::Frames;
 use super::round::Tried;
 use super::trail::Trail;
 use super::{BETWEEN_ROUNDS, RemoteLog, no_log_node, not_responding};
@@ -16,6 +15,8 @@ use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{Epoch, LogIndex};
 use beam_wire::message::log::{Entries, Followed, LogFollow, LogIdentity, LogRead, LogTail, Place};
 use beam_wire::quic::directory::NodeAddress;
+use beam_wire::quic::{CallOptions, Caller};
+use futures::future::BoxFuture;
 use futures::future::OptionFuture;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -66,7 +67,7 @@ pub struct Reader {
 
 /// A stream from one log node.
 struct Open {
-    call: Frames,
+    call: Caller<LogFollow>,
     node: NodeAddress,
     /// When to try a log node of the caller's datacenter again.
     try_home_at: Option<Instant>,
@@ -108,23 +109,26 @@ impl Reader {
     /// The next entries, which begin where the last ones ended. Frames without entries report how far the log is committed. None at the
     /// end, if this does not follow. Temporary failures are retried without a limit; an error that is returned is permanent. Safe to
     /// cancel: nothing is lost.
-    pub async fn next(&mut self) -> Result<Option<Entries>, CallError> {
-        while !self.ended {
-            match self.next_frame().await {
-                Ok(Some(frame)) => {
-                    self.trail.pass(&frame);
-                    let entries = frame.entries;
-                    self.last_error = None;
-                    self.epoch = Some(entries.epoch);
-                    self.next = LogIndex(self.next.0 + entries.entries.len() as u64);
-                    return Ok(Some(entries));
+    #[allow(clippy::should_implement_trait, reason = "it returns a future")]
+    pub fn next(&mut self) -> BoxFuture<'_, Result<Option<Entries>, CallError>> {
+        Box::pin(async move {
+            while !self.ended {
+                match self.next_frame().await {
+                    Ok(Some(frame)) => {
+                        self.trail.pass(&frame);
+                        let entries = frame.entries;
+                        self.last_error = None;
+                        self.epoch = Some(entries.epoch);
+                        self.next = LogIndex(self.next.0 + entries.entries.len() as u64);
+                        return Ok(Some(entries));
+                    }
+                    Ok(None) => self.ended = true,
+                    Err(e) if !e.is_retryable() => return Err(e),
+                    Err(e) => self.fail_over(e),
                 }
-                Ok(None) => self.ended = true,
-                Err(e) if !e.is_retryable() => return Err(e),
-                Err(e) => self.fail_over(e),
             }
-        }
-        Ok(None)
+            Ok(None)
+        })
     }
 
     /// Closes the stream until the next call of [`Reader::next`]. The entries of the meantime then come in a few large frames, instead
@@ -271,7 +275,7 @@ impl Reader {
 
 impl RemoteLog {
     async fn open(&self, node: NodeAddress, request: &LogFollow) -> Result<Open, CallError> {
-        let call = Frames::open(self.peer(&node).await?, request).await?;
+        let call = self.peer(&node).await?.call(request, CallOptions::default()).await?;
         let away = node.datacenter != self.datacenter;
         let try_home_at = away.then(|| self.env.now() + TRY_HOME_AFTER);
         let replacement = request.read.follow.then(|| self.replacement(&node));

@@ -2,20 +2,14 @@
 
 use super::table::Shared;
 use beam_wire::env::Task;
-use beam_wire::message::contain::NodeRequest;
-use beam_wire::message::node::NodeKinds;
-use beam_wire::message::query::ViewNext;
-use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply};
-use beam_wire::message::{Call, Kind};
-use beam_wire::quic::{CallOptions, Lane, NodeAddress, Peer};
+use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatusReply};
+use beam_wire::quic::{CallOptions, Lane, NodeAddress};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Name, Role};
-use futures::future::try_join3;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::Instant;
 
 /// A view that reports nothing for this long is considered lost: it should report every second.
 const SILENCE_MAX: Duration = Duration::from_secs(4);
@@ -61,51 +55,19 @@ async fn follow(shared: Arc<Shared>, address: NodeAddress) {
 }
 
 async fn listen(shared: &Shared, address: &NodeAddress, heard: &mut bool) -> Result<(), CallError> {
-    match listen_to(shared, address, heard, ViewInstances { watch: true }, views_of).await {
-        // A node of an older version holds one view.
-        Err(error) if error.code == Code::UnknownKind => {
-            listen_to(shared, address, heard, ViewStatus { watch: true }, |status| vec![Arc::new(status)]).await
-        }
-        ended => ended,
-    }
-}
-
-fn views_of(reply: ViewInstancesReply) -> Vec<Arc<ViewStatusReply>> {
-    reply.instances.into_iter().map(|instance| Arc::new(instance.status)).collect()
-}
-
-async fn listen_to<C: Call>(
-    shared: &Shared,
-    address: &NodeAddress,
-    heard: &mut bool,
-    watch: C,
-    views: impl Fn(C::Reply) -> Vec<Arc<ViewStatusReply>>,
-) -> Result<(), CallError> {
     let peer = shared.peers.peer(&address.target(), Lane::Calls).await?;
-    let mut reports = pin!(peer.call(&watch, CallOptions { deadline: None }).await?);
-    if let Some(record) = shared.record(&address.node).filter(|_| shared.for_queries) {
-        let deadline = shared.env.now() + SILENCE_MAX;
-        let runs_queries = knows(&peer, ViewNext { cursor: 0, close: true }, deadline);
-        // That call came in the same release as pieces that name their query.
-        let names_queries = knows(&peer, NodeRequest { trace: 0 }, deadline);
-        let (runs_queries, names_queries, kinds) =
-            try_join3(runs_queries, names_queries, kinds_of(&peer, deadline)).await?;
-        let has = |kind: Kind| kinds.contains(&(kind as u16));
-        // The node may have restarted with other data.
+    let mut reports = pin!(peer.call(&ViewInstances { watch: true }, CallOptions { deadline: None }).await?);
+    if let Some(record) = shared.record(&address.node) {
+        // The node may have restarted with other data, or with another program.
         record.set_log(None);
-        record.set_runs_queries(runs_queries);
-        record.set_names_queries(names_queries);
-        // That call came with the union.
-        record.set_knows_union(has(Kind::NodeKinds));
-        record.set_lists_changes(has(Kind::ViewDifference));
-        record.set_runs_fragments(has(Kind::ViewIndexes));
+        record.set_support(peer.support().clone());
     }
     let mut round_trip = Duration::MAX;
     loop {
         let message = || format!("no status report for {} s", SILENCE_MAX.as_secs());
         let silent = |_| CallError::elsewhere(Code::Deadline, message());
         match shared.env.timeout(SILENCE_MAX, reports.next()).await.map_err(silent)?? {
-            Some(reply) => shared.update(&address.node, Ok(views(reply))),
+            Some(reply) => shared.update(&address.node, Ok(views_of(reply))),
             None => return Ok(()),
         }
         *heard = true;
@@ -118,18 +80,6 @@ async fn listen_to<C: Call>(
     }
 }
 
-/// Whether a node knows the kind of a call that has no effect.
-async fn knows<C: Call>(peer: &Peer, request: C, deadline: Instant) -> Result<bool, CallError> {
-    match peer.call(&request, CallOptions { deadline: Some(deadline) }).await?.next().await {
-        Err(error) if error.code == Code::UnknownKind => Ok(false),
-        answer => answer.map(|_| true),
-    }
-}
-
-/// The calls that a node lists. An older version lists none.
-async fn kinds_of(peer: &Peer, deadline: Instant) -> Result<Vec<u16>, CallError> {
-    match peer.call(&NodeKinds, CallOptions { deadline: Some(deadline) }).await?.next().await {
-        Err(error) if error.code == Code::UnknownKind => Ok(Vec::new()),
-        answer => Ok(answer?.map_or_else(Vec::new, |reply| reply.kinds)),
-    }
+fn views_of(reply: ViewInstancesReply) -> Vec<Arc<ViewStatusReply>> {
+    reply.instances.into_iter().map(|instance| Arc::new(instance.status)).collect()
 }

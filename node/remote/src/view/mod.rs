@@ -13,11 +13,13 @@ pub use places::places;
 pub use record::{Asking, Record, Waiting};
 pub use table::RemoteViews;
 
-use beam_wire::message::Call;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::ViewStatusReply;
-use beam_wire::{CallError, Name};
+use beam_wire::message::{Call, Kind};
+use beam_wire::{CallError, Name, codec};
+use bytes::Bytes;
 use futures::future::BoxFuture;
-use futures::stream::BoxStream;
+use futures::stream::{BoxStream, StreamExt};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -41,13 +43,43 @@ pub trait Views: Send + Sync + 'static {
     fn changed(&self) -> BoxFuture<'_, ()>;
 
     /// Calls a view's node. Dropping the stream cancels the call at once.
+    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies;
+
+    /// As [`Views::call_encoded`], with the types of a call.
     fn call<C: Call>(
         &self,
         view: &View,
         asking: Asking,
         request: C,
         deadline: Instant,
-    ) -> BoxStream<'static, Result<C::Reply, CallError>>;
+    ) -> BoxStream<'static, Result<C::Reply, CallError>>
+    where
+        Self: Sized,
+    {
+        let replies = self.call_encoded(view, asking, Encoded::of(&request), deadline);
+        replies.map(|reply| Ok(codec::decode(&reply?)?)).boxed()
+    }
+}
+
+/// The replies of a call. An error ends them.
+pub type EncodedReplies = BoxStream<'static, Result<Bytes, CallError>>;
+
+impl Views for Arc<dyn Views> {
+    fn table(&self) -> Arc<[View]> {
+        (**self).table()
+    }
+
+    fn names(&self, node: &Name) -> bool {
+        (**self).names(node)
+    }
+
+    fn changed(&self) -> BoxFuture<'_, ()> {
+        (**self).changed()
+    }
+
+    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies {
+        (**self).call_encoded(view, asking, request, deadline)
+    }
 }
 
 /// A view as it is known now. A node may hold several.
@@ -67,4 +99,11 @@ pub struct View {
     pub status: Arc<ViewStatusReply>,
     /// What the caller has measured.
     pub record: Arc<Record>,
+}
+
+impl View {
+    /// Whether its node knows a kind of call.
+    pub fn supports(&self, kind: Kind) -> bool {
+        self.record.support().has(kind)
+    }
 }

@@ -1,10 +1,9 @@
 //! Asks view nodes where their views stand in the log.
 
 use beam_wire::env::Env;
-use beam_wire::message::log::Place;
-use beam_wire::message::view::{Rollback, ViewInstances, ViewPlace, ViewPlaces, ViewState, ViewStatusReply};
+use beam_wire::message::view::{ViewPlace, ViewPlaces};
 use beam_wire::quic::{CallOptions, Directory, Lane, NodeAddress, Peers};
-use beam_wire::{CallError, Code, Name, Role, Version};
+use beam_wire::{CallError, Code, Name, Role};
 use futures::future::join_all;
 use tokio::time::Instant;
 
@@ -27,22 +26,8 @@ async fn of_node(peers: &Peers, node: &NodeAddress, deadline: Instant) -> Result
     let peer = peers.peer(&node.target(), Lane::Calls).await?;
     let mut replies = peer.call(&ViewPlaces, CallOptions { deadline: Some(deadline) }).await?;
     let mut views = Vec::new();
-    loop {
-        match replies.next().await {
-            Ok(Some(view)) => views.push(view),
-            Ok(None) => return Ok(views),
-            Err(e) if e.code == Code::UnknownKind => {
-                let reply = peer.ask(&ViewInstances { watch: false }, deadline).await?;
-                return Ok(reply.instances.into_iter().map(|instance| of_older_release(instance.status)).collect());
-            }
-            Err(e) => return Err(e),
-        }
+    while let Some(view) = replies.next().await? {
+        views.push(view);
     }
-}
-
-/// A view of an older release reports a version, and no format.
-fn of_older_release(status: ViewStatusReply) -> ViewPlace {
-    let epoch = status.epoch.filter(|_| status.state != ViewState::Damaged);
-    let place = epoch.map(|epoch| Place::of(Version { epoch, index: status.applied }));
-    ViewPlace { status, place, rollback: Rollback::No }
+    Ok(views)
 }

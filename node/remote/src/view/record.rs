@@ -3,8 +3,9 @@
 use super::View;
 use beam_wire::env::Env;
 use beam_wire::message::log::LogIdentity;
+use beam_wire::message::support::Support;
 use beam_wire::resilience::{HedgePolicy, Latency, LatencyOptions};
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -41,11 +42,7 @@ fn latency(assumed: Duration) -> Latency {
 
 /// What a caller has measured of a view. Latencies are those of the first chunk.
 pub struct Record {
-    runs_queries: AtomicBool,
-    names_queries: AtomicBool,
-    knows_union: AtomicBool,
-    lists_changes: AtomicBool,
-    runs_fragments: AtomicBool,
+    support: Mutex<Arc<Support>>,
     log: Mutex<Option<LogIdentity>>,
     in_flight: AtomicU32,
     round_trip_us: AtomicU32,
@@ -57,11 +54,7 @@ impl Record {
     pub fn new(home: bool) -> Record {
         let assumed = Duration::from_millis(if home { 30 } else { 250 });
         Record {
-            runs_queries: AtomicBool::new(true),
-            names_queries: AtomicBool::new(false),
-            knows_union: AtomicBool::new(false),
-            lists_changes: AtomicBool::new(false),
-            runs_fragments: AtomicBool::new(false),
+            support: Mutex::new(Arc::new(Support::current())),
             log: Mutex::default(),
             in_flight: AtomicU32::new(0),
             round_trip_us: AtomicU32::new(0),
@@ -69,49 +62,13 @@ impl Record {
         }
     }
 
-    /// False for a node of a version that only answers look-ups.
-    pub fn runs_queries(&self) -> bool {
-        self.runs_queries.load(Ordering::Relaxed)
+    /// The calls that its node has named in the handshake.
+    pub fn support(&self) -> Arc<Support> {
+        self.support.lock().expect("no holder panics").clone()
     }
 
-    pub(super) fn set_runs_queries(&self, runs: bool) {
-        self.runs_queries.store(runs, Ordering::Relaxed);
-    }
-
-    /// Whether a piece can name its query to this node, which older versions do not understand.
-    pub fn names_queries(&self) -> bool {
-        self.names_queries.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_names_queries(&self, names: bool) {
-        self.names_queries.store(names, Ordering::Relaxed);
-    }
-
-    /// Whether this node knows the settings and the union of all graphs. An older version would silently ignore both.
-    pub fn knows_union(&self) -> bool {
-        self.knows_union.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_knows_union(&self, knows: bool) {
-        self.knows_union.store(knows, Ordering::Relaxed);
-    }
-
-    /// Whether this node knows differences of versions, and the times of entries. An older version can only send all its facts.
-    pub fn lists_changes(&self) -> bool {
-        self.lists_changes.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_lists_changes(&self, lists: bool) {
-        self.lists_changes.store(lists, Ordering::Relaxed);
-    }
-
-    /// Whether this node knows `ViewFragment`, and the calls that came with it up to `ViewIndexes`.
-    pub fn runs_fragments(&self) -> bool {
-        self.runs_fragments.load(Ordering::Relaxed)
-    }
-
-    pub(super) fn set_runs_fragments(&self, runs: bool) {
-        self.runs_fragments.store(runs, Ordering::Relaxed);
+    pub(super) fn set_support(&self, support: Arc<Support>) {
+        *self.support.lock().expect("no holder panics") = support;
     }
 
     /// The log that its views follow, if that was asked since the node started.

@@ -1,16 +1,16 @@
 //! The live table of all views that DNS names.
 
+use super::EncodedReplies;
 use super::call::call;
 use super::follow::follow_all;
 use super::record::{Asking, Record, Waiting};
 use super::{View, Views};
 use beam_wire::env::{Env, Task};
-use beam_wire::message::Call;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::{ViewLoad, ViewLoadReply, ViewStatusReply};
 use beam_wire::quic::{Directory, Lane, NodeAddress, Peers, Target};
 use beam_wire::{CallError, Code, Name};
 use futures::future::BoxFuture;
-use futures::stream::BoxStream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
@@ -28,8 +28,6 @@ pub(super) struct Shared {
     pub peers: Peers,
     pub directory: Directory,
     pub datacenter: Name,
-    /// Whether views are asked if they run queries. Only api nodes may.
-    pub for_queries: bool,
     state: Mutex<State>,
     changed: Notify,
 }
@@ -54,17 +52,8 @@ struct Known {
 impl RemoteViews {
     /// Starts to follow every view that DNS names, now and later. `datacenter` is the caller's own.
     pub fn start(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> RemoteViews {
-        RemoteViews::follow(env, peers, directory, datacenter, false)
-    }
-
-    /// As [`RemoteViews::start`], and finds out [`Record::runs_queries`].
-    pub fn for_queries(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> RemoteViews {
-        RemoteViews::follow(env, peers, directory, datacenter, true)
-    }
-
-    fn follow(env: &Env, peers: Peers, directory: Directory, datacenter: Name, for_queries: bool) -> RemoteViews {
         let (state, changed) = (Mutex::default(), Notify::new());
-        let shared = Arc::new(Shared { env: env.clone(), peers, directory, datacenter, for_queries, state, changed });
+        let shared = Arc::new(Shared { env: env.clone(), peers, directory, datacenter, state, changed });
         let following = env.tasks().serve("views.find", follow_all(shared.clone()));
         RemoteViews { shared, _following: Arc::new(following) }
     }
@@ -107,13 +96,7 @@ impl Views for RemoteViews {
         changed
     }
 
-    fn call<C: Call>(
-        &self,
-        view: &View,
-        asking: Asking,
-        request: C,
-        deadline: Instant,
-    ) -> BoxStream<'static, Result<C::Reply, CallError>> {
+    fn call_encoded(&self, view: &View, asking: Asking, request: Encoded, deadline: Instant) -> EncodedReplies {
         let waiting = Waiting::start(&self.shared.env, view, asking);
         // Bulk copies must not delay requests that a client waits for.
         let lane = if asking == Asking::Copy { Lane::Bulk } else { Lane::Calls };

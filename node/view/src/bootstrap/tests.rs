@@ -17,15 +17,18 @@ use beam_remote::copy::receive::{Bootstrap, UNITS_MAX};
 use beam_remote::copy::replicas;
 use beam_remote::copy::target::Target;
 use beam_remote::testing::view;
+use beam_remote::view::EncodedReplies;
 use beam_remote::view::{Asking, View, Views};
+use beam_wire::codec::encode;
 use beam_wire::env::Env;
 use beam_wire::env::Sizes;
 use beam_wire::env::sim::SimWorld;
+use beam_wire::message::Kind;
 use beam_wire::message::log::Entry;
+use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::{
-    CheckpointChunk, CopyChunk, FileBlock, KeyInterval, Served, ViewBlock, ViewCopy, ViewImage, ViewState,
+    CheckpointChunk, CopyChunk, FileBlock, KeyInterval, Served, ViewBlock, ViewCopy, ViewState,
 };
-use beam_wire::message::{Call, Kind};
 use beam_wire::{CallError, Code, LogIndex, Name, Range, Space, TermId};
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -33,7 +36,6 @@ use futures::stream::{self, BoxStream, StreamExt};
 use proptest::prelude::*;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use std::any::Any;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -81,28 +83,30 @@ impl Source {
         self.store.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX).unwrap()
     }
 
-    fn chunks(&self, request: &dyn Any) -> BoxStream<'static, Box<dyn Any + Send>> {
-        if let Some(ViewCopy { at, space, range, wanted }) = request.downcast_ref::<ViewCopy>() {
+    fn chunks(&self, request: &Encoded) -> BoxStream<'static, Vec<u8>> {
+        if request.kind == Kind::ViewCopy {
+            let ViewCopy { at, space, range, wanted } = &request.decode().unwrap();
             assert!(self.view.status.applied >= at.index && self.view.status.epoch == Some(at.epoch));
             let keys = Intervals::checked(wanted.clone()).unwrap();
             let subscription = self.scan.subscribe(*space, Wanted { at: at.index, range: *range, keys });
             let chunks = stream::unfold(subscription, |mut subscription| async move {
                 Some((subscription.next().await.unwrap()?, subscription))
             });
-            return chunks.flat_map(stream::iter).map(|chunk| Box::new(chunk) as Box<dyn Any + Send>).boxed();
+            return chunks.flat_map(stream::iter).map(|chunk| encode(&chunk)).boxed();
         }
-        if request.is::<ViewImage>() {
+        if request.kind == Kind::ViewImage {
             let chunks = super::image::chunks_of(&self.store.saved_snapshot().unwrap()).unwrap();
-            return stream::iter(chunks).map(|chunk| Box::new(chunk) as _).boxed();
+            return stream::iter(chunks).map(|chunk| encode(&chunk)).boxed();
         }
-        if let Some(ViewBlock { file, block, .. }) = request.downcast_ref() {
+        if request.kind == Kind::ViewBlock {
+            let ViewBlock { file, block, .. } = &request.decode().unwrap();
             let file = self.store.snapshot().files().find(|found| found.id() == file).cloned();
             let block = file.map(|file| FileBlock { bytes: file.block(*block as usize).unwrap().into() });
-            return stream::iter(block.map(|block| Box::new(block) as _)).boxed();
+            return stream::iter(block.map(|block| encode(&block))).boxed();
         }
         let at = checkpoint::version(&self.store.snapshot()).unwrap().unwrap();
         let chunks: Vec<_> = self.pieces().chunks(2).map(|pieces| pieces.to_vec()).collect();
-        let chunk = move |pieces| Box::new(CheckpointChunk { at, pieces }) as Box<dyn Any + Send>;
+        let chunk = move |pieces| encode(&CheckpointChunk { at, pieces });
         stream::iter(chunks).map(chunk).boxed()
     }
 }
@@ -165,41 +169,33 @@ impl Views for Cluster {
         Box::pin(std::future::pending())
     }
 
-    fn call<C: Call>(
-        &self,
-        view: &View,
-        _: Asking,
-        request: C,
-        _: tokio::time::Instant,
-    ) -> BoxStream<'static, Result<C::Reply, CallError>> {
+    fn call_encoded(&self, view: &View, _: Asking, request: Encoded, _: tokio::time::Instant) -> EncodedReplies {
         let source = self.sources.iter().find(|source| source.view.node == view.node).unwrap();
         let (sent, chance, cluster) = (source.sent.clone(), source.chance.clone(), self.clone());
         let (one_in, is_new) = (source.fails_one_in, source.is_new);
         // A request for nothing only keeps the version readable.
-        let copies = (&request as &dyn Any).downcast_ref::<ViewCopy>().is_some_and(|copy| !copy.wanted.is_empty());
+        let copies = request.kind == Kind::ViewCopy && !request.decode::<ViewCopy>().unwrap().wanted.is_empty();
         let copying = copies.then(|| Copying::of(self));
         let replies = source.chunks(&request).then(move |chunk| {
             let _copying = &copying;
             let silent = !count_down(&cluster.left);
-            if C::KIND == Kind::ViewCopy {
+            if request.kind == Kind::ViewCopy {
                 count_down(&cluster.until_repartition);
             }
             let is_gone = is_new != cluster.is_repartitioned();
             // A checkpoint is copied completely or not at all, so only the first piece of the first one is lost.
             let number = sent.fetch_add(1, Ordering::Relaxed) + 1;
             let fails = is_gone
-                || if matches!(C::KIND, Kind::ViewCopy | Kind::ViewBlock) {
+                || if matches!(request.kind, Kind::ViewCopy | Kind::ViewBlock) {
                     one_in < u32::MAX && chance.lock().unwrap().random_ratio(1, one_in)
                 } else {
-                    number == 1 && C::KIND == Kind::ViewCheckpoint
+                    number == 1 && request.kind == Kind::ViewCheckpoint
                 };
             async move {
                 if silent {
                     std::future::pending::<()>().await;
                 }
-                let reply: Box<dyn Any> = chunk;
-                let reply = *reply.downcast::<C::Reply>().expect("the reply of this call");
-                if fails { Err(CallError::elsewhere(Code::Disconnected, "it died")) } else { Ok(reply) }
+                if fails { Err(CallError::elsewhere(Code::Disconnected, "it died")) } else { Ok(chunk.into()) }
             }
         });
         // A failed call ends.

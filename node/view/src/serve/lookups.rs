@@ -6,10 +6,11 @@ use crate::lookup::{At, Lookup, LookupError, Request, Slice, TermLookup};
 use crate::refusal::Refusal;
 use beam_wire::Term;
 use beam_wire::fact::Pattern;
+use beam_wire::message::request::TermsRequest;
 
 use beam_wire::message::Call;
 use beam_wire::message::query::ViewScan;
-use beam_wire::message::view::{Counts, KEYS_MAX, LookupChunk, TermsChunk, ViewCount, ViewLookup, ViewTerms};
+use beam_wire::message::view::{Counts, KEYS_MAX, LookupChunk, TermsChunk, ViewCount, ViewLookup};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Range, Space};
 
@@ -73,12 +74,9 @@ impl ViewService {
     }
 
     /// Replies with a `part` of each term.
-    pub(super) async fn terms<C: Call<Reply = TermsChunk>>(
-        self,
-        mut call: Handle<C>,
-        ViewTerms { at, ids }: ViewTerms,
-        part: fn(Term) -> Term,
-    ) -> Result<(), CallError> {
+    pub(super) async fn terms(self, mut call: Handle<TermsRequest>) -> Result<(), CallError> {
+        let TermsRequest { at, ids, options } = call.request.clone();
+        let part = |term| if options.languages_only { language_of(term) } else { term };
         check_keys(ids.len())?;
         if let Some(id) = not_held(&self.held, &ids) {
             return Err(Refusal::TermNotHeld(*id).into());
@@ -171,6 +169,6 @@ impl<S: Send + 'static> Slices<S> {
 }
 
 /// The part of a term that `ViewLanguages` asks for.
-pub(super) fn language_of(term: Term) -> Term {
+fn language_of(term: Term) -> Term {
     Term::string(if let Term::LangLiteral { language, .. } = term { language } else { String::new() })
 }

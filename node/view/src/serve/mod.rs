@@ -20,19 +20,16 @@ use super::maintenance::erase::erase_all;
 use super::refusal::Refusal;
 use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
 use super::storage::HeldRanges;
-use beam_engine::Graphs;
-use beam_quarantine::query_text;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
-use beam_wire::message::contain::ViewPieceOf;
-use beam_wire::message::fragment::{FragmentOptions, ViewFragment, ViewLanguages, ViewSample};
-use beam_wire::message::options::{ViewQueryWith, ViewTraverseWith};
-use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
+use beam_wire::message::fragment::ViewSample;
+use beam_wire::message::query::{ViewEstimate, ViewNext, ViewScan};
+use beam_wire::message::request::{FragmentRequest, TermsRequest, TraverseRequest, ViewEvaluate};
 use beam_wire::message::search::ViewSearch;
 use beam_wire::message::view::{
     Served, Span, ViewBlock, ViewCopy, ViewCount, ViewDifference, ViewEffects, ViewImage, ViewLastWrite, ViewLoad,
     ViewLoadReply, ViewLookup, ViewMarks, ViewPlace, ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply,
-    ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
+    ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Range, Space, Version};
@@ -94,16 +91,9 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             service.counted(Box::pin(service.clone().lookup(call))).await
         }
         Kind::ViewTerms => {
-            let call: Handle<ViewTerms> = call.open()?;
+            let call: Handle<TermsRequest> = call.open()?;
             let service = best(instances, call.request.at, |held| not_held(held, &call.request.ids).is_none())?;
-            let request = call.request.clone();
-            service.counted(Box::pin(service.clone().terms(call, request, |term| term))).await
-        }
-        Kind::ViewLanguages => {
-            let call: Handle<ViewLanguages> = call.open()?;
-            let request = call.request.terms.clone();
-            let service = best(instances, request.at, |held| not_held(held, &request.ids).is_none())?;
-            service.counted(Box::pin(service.clone().terms(call, request, lookups::language_of))).await
+            service.counted(Box::pin(service.clone().terms(call))).await
         }
         Kind::ViewVerdict => {
             let call: Handle<ViewVerdict> = call.open()?;
@@ -133,22 +123,10 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
 async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<(), CallError> {
     let trace = call.trace.trace;
     match call.kind {
-        Kind::ViewQuery => {
-            let call: Handle<ViewQuery> = call.open()?;
-            let request = ViewQueryWith {
-                query: call.request.clone(),
-                union_default_graph: None,
-                infer: None,
-                purpose: Default::default(),
-            };
-            let service = whole(instances, request.query.at)?;
-            service.counted(Box::pin(service.clone().query(call, request, trace))).await
-        }
-        Kind::ViewQueryWith => {
-            let call: Handle<ViewQueryWith> = call.open()?;
-            let request = call.request.clone();
-            let service = whole(instances, request.query.at)?;
-            service.counted(Box::pin(service.clone().query(call, request, trace))).await
+        Kind::ViewEvaluate => {
+            let call: Handle<ViewEvaluate> = call.open()?;
+            let service = whole(instances, call.request.at)?;
+            service.counted(Box::pin(service.clone().query(call, trace))).await
         }
         Kind::ViewNext => {
             let call: Handle<ViewNext> = call.open()?;
@@ -161,28 +139,11 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             let (slices, service) = parked.ok_or(Refusal::NoCursor)?;
             service.counted(Box::pin(service.clone().page(call, slices, false))).await
         }
-        Kind::ViewPiece => {
-            let call: Handle<ViewPiece> = call.open()?;
-            let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
-            // An older api node does not name the query, so the piece stands for it.
-            let (piece, query) = (call.request.clone(), query_text(&call.request.piece.sparql));
-            let request = ViewPieceOf { piece, query, memory_bytes: beam_engine::MEMORY_BYTES as u64 };
-            let request = ViewFragment { piece: request, options: FragmentOptions::default() };
-            service.counted(Box::pin(service.clone().fragment(call, request, trace, |reply| reply.rows))).await
-        }
-        Kind::ViewPieceOf => {
-            let call: Handle<ViewPieceOf> = call.open()?;
-            let request = call.request.clone();
-            let service = best(instances, request.piece.at, |held| held.covers(Space::Subject, &request.piece.range))?;
-            let request = ViewFragment { piece: request, options: FragmentOptions::default() };
-            service.counted(Box::pin(service.clone().fragment(call, request, trace, |reply| reply.rows))).await
-        }
         Kind::ViewFragment => {
-            let call: Handle<ViewFragment> = call.open()?;
-            let request = call.request.clone();
-            let ViewPiece { at, range, .. } = request.piece.piece;
-            let service = best(instances, at, |held| held.covers(request.options.space, &range))?;
-            service.counted(Box::pin(service.clone().fragment(call, request, trace, |reply| reply))).await
+            let call: Handle<FragmentRequest> = call.open()?;
+            let FragmentRequest { at, range, wanted, .. } = &call.request;
+            let service = best(instances, *at, |held| held.covers(wanted.space, range))?;
+            service.counted(Box::pin(service.clone().fragment(call, trace))).await
         }
         Kind::ViewSearch => {
             let call: Handle<ViewSearch> = call.open()?;
@@ -196,16 +157,9 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             service.counted(Box::pin(service.clone().sample(call))).await
         }
         Kind::ViewTraverse => {
-            let call: Handle<ViewTraverse> = call.open()?;
-            let (request, graphs) = (call.request.clone(), Graphs::Only(vec![call.request.traversal.graph]));
-            let service = traversing(instances, &request)?;
-            service.counted(Box::pin(service.clone().traverse(call, request, graphs))).await
-        }
-        Kind::ViewTraverseWith => {
-            let call: Handle<ViewTraverseWith> = call.open()?;
-            let ViewTraverseWith { traverse, graphs } = call.request.clone();
-            let service = traversing(instances, &traverse)?;
-            service.counted(Box::pin(service.clone().traverse(call, traverse, Graphs::from_ids(graphs)))).await
+            let call: Handle<TraverseRequest> = call.open()?;
+            let service = traversing(instances, &call.request)?;
+            service.counted(Box::pin(service.clone().traverse(call))).await
         }
         Kind::ViewScan => {
             let call: Handle<ViewScan> = call.open()?;
@@ -251,8 +205,8 @@ fn spanning(instances: Vec<Arc<Instance>>, span: &Span) -> Result<ViewService, R
 }
 
 /// The best view for a traversal.
-fn traversing(instances: Vec<Arc<Instance>>, request: &ViewTraverse) -> Result<ViewService, Refusal> {
-    let ViewTraverse { at, range, .. } = request;
+fn traversing(instances: Vec<Arc<Instance>>, request: &TraverseRequest) -> Result<ViewService, Refusal> {
+    let TraverseRequest { at, range, .. } = request;
     best(instances, *at, |held| held.covers(Space::Subject, range) && held.covers(Space::Object, range))
 }
 

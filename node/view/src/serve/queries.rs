@@ -7,17 +7,16 @@ use super::inline;
 use super::service::ViewService;
 use crate::query::ViewData;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Event, Options, execute, execute_fragment};
-use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Text};
+use beam_engine::{Event, Options, execute_fragment};
+use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Task};
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, request_text};
 use beam_wire::env::Control;
 use beam_wire::env::Size;
 use beam_wire::message::Call;
-use beam_wire::message::contain::ViewPieceOf;
-use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewFragment, ViewSample};
-use beam_wire::message::options::{RequestOptions, ViewQueryWith};
-use beam_wire::message::query::{Estimate, PieceRows, ResultChunk, ViewEstimate, ViewPiece, ViewQuery};
+use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};
+use beam_wire::message::query::{Estimate, ResultChunk, ViewEstimate};
+use beam_wire::message::request::{FragmentRequest, ViewEvaluate};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Range, Space};
 use futures::future::{FutureExt, maybe_done};
@@ -87,40 +86,29 @@ impl Cursors {
 }
 
 impl ViewService {
-    pub(super) async fn query<C: Call<Reply = ResultChunk>>(
-        self,
-        call: Handle<C>,
-        request: ViewQueryWith,
-        trace: u128,
-    ) -> Result<(), CallError> {
-        let ViewQueryWith { query, union_default_graph, infer, purpose } = request;
-        let ViewQuery { at, sparql, base_iri, scope, wanted, repeatable } = query;
+    pub(super) async fn query(self, call: Handle<ViewEvaluate>, trace: u128) -> Result<(), CallError> {
+        let ViewEvaluate { body, at, wanted, repeatable, options: asked } = call.request.clone();
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
-        let asked = RequestOptions { union_default_graph, infer, purpose, ..RequestOptions::default() };
-        let text = request_text(&sparql, &scope, &asked);
+        let text = request_text(&body, &asked);
         self.guard.quarantine.check(text.fingerprint).await?;
         let control = Control::default();
         let running = self.guard.running.begin(trace, text, None, control.clone());
         self.wait_for(at, call.deadline).await?;
-        let memory_bytes_max = scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
-        let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, control, ..Limits::default() };
+        let memory_bytes_max = asked.scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
+        let limits = Limits { memory_bytes_max, rights: Rights::of(&asked.scope)?, control, ..Limits::default() };
         let (service, mut options) = (
             self.detached(),
             Options {
                 wanted,
                 repeatable,
-                purpose,
                 schemas: Some(self.schemas.clone()),
                 version: Some(at),
                 ..self.options(limits)
             },
         );
-        let is_small = sparql.len() <= inline::TEXT_BYTES_MAX;
+        let is_small = body.content().len() <= inline::TEXT_BYTES_MAX;
         let (limits, env) = (options.limits.clone(), self.env.clone());
-        let mut parsing = Box::pin(maybe_done(async move {
-            let text = Text { sparql: &sparql, base: base_iri.as_deref(), dataset: scope.dataset.as_ref() };
-            text.cached_query(&limits, &env).await
-        }));
+        let mut parsing = Box::pin(maybe_done(async move { Task::prepare(&body, &asked, &limits, &env).await }));
         // Calls that have arrived with this one are counted only once they have begun.
         tokio::task::yield_now().await;
         if is_small {
@@ -130,12 +118,12 @@ impl ViewService {
         self.next_stage().await;
         let work = try_fn_stream(move |out| async move {
             parsing.as_mut().await;
-            let query = parsing.as_mut().take_output().expect("it is done")?;
+            let task = parsing.as_mut().take_output().expect("it is done")?;
             let data = ViewData::whole(service, at)?;
-            let choices = query.choices(union_default_graph, infer);
+            let choices = task.choices;
             let settings = choices.need_settings().then(|| data.settings()).transpose()?;
             options.limits = choices.apply(settings.unwrap_or_default(), options.limits);
-            let mut events = execute(&query, &data, options);
+            let mut events = task.execute(&data, options);
             while let Some(event) = events.try_next().await? {
                 let chunk = match event {
                     Event::Head(shape) => ResultChunk::Head(shape),
@@ -183,16 +171,8 @@ impl ViewService {
         Ok(())
     }
 
-    /// `reply` makes the replies of an older call.
-    pub(super) async fn fragment<C: Call<Reply: Item>>(
-        self,
-        mut call: Handle<C>,
-        request: ViewFragment,
-        trace: u128,
-        reply: fn(FragmentRows) -> C::Reply,
-    ) -> Result<(), CallError> {
-        let ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes } = request.piece;
-        let wanted = request.options;
+    pub(super) async fn fragment(self, mut call: Handle<FragmentRequest>, trace: u128) -> Result<(), CallError> {
+        let FragmentRequest { at, range, fragment: piece, query, memory_bytes, wanted } = call.request.clone();
         self.guard.quarantine.check(query.fingerprint).await?;
         let limits = Limits { memory_bytes_max: memory_bytes as usize, ..Limits::default() };
         let running = self.guard.running.begin(trace, query, Some(&piece.sparql), limits.control.clone());
@@ -204,7 +184,7 @@ impl ViewService {
             let data = ViewData::whole(service, at)?.only(wanted.space, range, piece.share);
             let mut chunks = execute_fragment(&piece, &wanted, &data, options);
             while let Some(rows) = chunks.try_next().await? {
-                out.emit(reply(rows)).await;
+                out.emit(rows).await;
             }
             Ok(())
         }));
@@ -321,23 +301,13 @@ impl Item for ResultChunk {
     }
 }
 
-impl Item for PieceRows {
-    fn heartbeat() -> Self {
-        PieceRows::default()
-    }
-
-    fn bytes(&self) -> usize {
-        self.ids.len()
-    }
-}
-
 impl Item for FragmentRows {
     fn heartbeat() -> Self {
         FragmentRows::default()
     }
 
     fn bytes(&self) -> usize {
-        self.rows.bytes()
+        self.rows.ids.len()
     }
 }
 

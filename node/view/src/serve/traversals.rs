@@ -8,8 +8,8 @@ use crate::refusal::Refusal;
 use beam_engine::{Graphs, Limits};
 use beam_engine::{TRANSITIONS_MAX, execute_traversal};
 use beam_wire::env::Size;
-use beam_wire::message::Call;
-use beam_wire::message::query::{AdjacencyLists, ViewTraverse};
+use beam_wire::message::query::AdjacencyLists;
+use beam_wire::message::request::TraverseRequest;
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Space, TermId};
 use futures::stream::{self, StreamExt};
@@ -17,13 +17,9 @@ use futures::stream::{self, StreamExt};
 const SPACES: [Space; 2] = [Space::Subject, Space::Object];
 
 impl ViewService {
-    pub(super) async fn traverse<C: Call<Reply = AdjacencyLists>>(
-        self,
-        mut call: Handle<C>,
-        request: ViewTraverse,
-        graphs: Graphs,
-    ) -> Result<(), CallError> {
-        let ViewTraverse { at, range, traversal } = request;
+    pub(super) async fn traverse(self, mut call: Handle<TraverseRequest>) -> Result<(), CallError> {
+        let TraverseRequest { at, range, traversal, options } = call.request.clone();
+        let graphs = options.graphs.map_or_else(|| Graphs::Only(vec![traversal.graph]), Graphs::from_ids);
         let counts = [
             ("nodes", traversal.nodes.len(), self.env.sizes().get(Size::TraversalNodes)),
             ("transitions", traversal.transitions.len(), TRANSITIONS_MAX),

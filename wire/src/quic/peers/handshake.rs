@@ -1,9 +1,13 @@
 //! The handshake on a new connection: TLS, then a hello in each direction. Both sides check the other's certificate and hello
 //! before the connection is used.
+//!
+//! A second frame follows each hello, with the calls that its sender supports. Version 0.1.0 neither sends nor reads it.
 
 use super::{Peers, Target};
+use crate::codec;
 use crate::error::{CallError, Code};
 use crate::message::hello::{Greeting, Hello, Lane};
+use crate::message::support::Support;
 use crate::message::{Call, Kind};
 use crate::quic::frame::{self, CallHeader, FrameReader, FrameWriter, Tag, TraceContext, reason};
 use crate::quic::peer::{Refusal, certified, check_cluster, check_hello, lost};
@@ -42,8 +46,8 @@ impl Peers {
             connection.0.close(reason::DONE, b"no certificate is newer");
             return Err(failed(&"no certificate is newer"));
         }
-        let hello = match self.greet(&connection.0, lane).await {
-            Ok(hello) => hello,
+        let (hello, support) = match self.greet(&connection.0, lane).await {
+            Ok(greeted) => greeted,
             // The error of the connection is more specific than that of the stream.
             Err(e) => return Err(connection.0.close_reason().map_or(e, |reason| lost(&reason))),
         };
@@ -57,23 +61,27 @@ impl Peers {
             not_before: certified.not_before,
             not_after: certified.not_after,
         };
-        Ok(self.admit(connection.keep(), info, our_end, None))
+        Ok(self.admit(connection.keep(), info, support, our_end, None))
     }
 
     /// Sends our hello, and receives that of the peer.
-    async fn greet(&self, connection: &Connection, lane: Lane) -> Result<Hello, CallError> {
+    async fn greet(&self, connection: &Connection, lane: Lane) -> Result<(Hello, Support), CallError> {
         let broken = |e: quinn::ConnectionError| lost(&e);
         let (send, receive) = connection.open_bi().await.map_err(broken)?;
         let (mut writer, mut reader) = (FrameWriter::new(send), FrameReader::new(receive));
         let header = CallHeader { kind: Greeting::KIND as u16, trace: TraceContext::default(), deadline_ms: None };
         writer.push(Tag::Open, &(header, Greeting { lane, hello: self.inner.service.hello() }))?;
+        writer.push(Tag::Item, &self.inner.service.support())?;
         writer.push_empty(Tag::ItemsEnd);
         writer.finish().await?;
-        match reader.frame().await? {
-            Some((Tag::Reply, payload)) => Ok(frame::read(&payload)?),
-            Some((Tag::Error, payload)) => Err(frame::read::<CallError>(&payload)?),
-            _ => Err(CallError::elsewhere(Code::Disconnected, "the peer sent no hello")),
-        }
+
+        let hello: Hello = match reader.frame().await? {
+            Some((Tag::Reply, payload)) => frame::read(&payload)?,
+            Some((Tag::Error, payload)) => return Err(frame::read(&payload)?),
+            _ => return Err(CallError::elsewhere(Code::Disconnected, "the peer sent no hello")),
+        };
+        let support = read_support(&mut reader).await?.unwrap_or_else(|| Support::of_released(hello.format));
+        Ok((hello, support))
     }
 
     /// Accepts a connection. The hello must be its first call.
@@ -98,9 +106,16 @@ impl Peers {
         }
         let greeting: Greeting = frame::read(&request).map_err(|e| refuse(Refusal::NoHello(e.to_string())))?;
         check_hello(&greeting.hello, &certified.identity).map_err(refuse)?;
+        let support = read_support(&mut reader).await?;
+
         writer.push(Tag::Reply, &self.inner.service.hello())?;
+        if support.is_some() {
+            writer.push(Tag::Reply, &self.inner.service.support())?;
+        }
         writer.push_empty(Tag::Done);
         writer.finish().await?;
+
+        let support = support.unwrap_or_else(|| Support::of_released(greeting.hello.format));
         let info = PeerInfo {
             identity: certified.identity,
             hello: greeting.hello,
@@ -110,7 +125,15 @@ impl Peers {
             not_before: certified.not_before,
             not_after: certified.not_after,
         };
-        Ok(self.admit(connection.keep(), info, our_end, Some(counted)))
+        Ok(self.admit(connection.keep(), info, support, our_end, Some(counted)))
+    }
+}
+
+/// Reads the frame after a hello. Further bytes in it are left for later versions.
+async fn read_support(reader: &mut FrameReader) -> Result<Option<Support>, CallError> {
+    match reader.frame().await? {
+        Some((Tag::Item | Tag::Reply, payload)) => Ok(Some(codec::take(&payload)?.0)),
+        _ => Ok(None),
     }
 }
 

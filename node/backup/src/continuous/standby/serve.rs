@@ -8,13 +8,12 @@ use crate::continuous::ContinuousError;
 use crate::continuous::catalog::{Point, Run, Timeline};
 use crate::continuous::chunks::{self, ChunkReader};
 use beam_wire::command::Stamp;
-use beam_wire::message::backup::LogBackups;
+use beam_wire::message::Kind;
 use beam_wire::message::log::{
     CONTACT_EVERY, Entries, Entry, Followed, Lineage, LogContact, LogContactReply, LogFollow, LogInfo, LogPlace,
-    LogProve, LogProveReply, LogRead, LogStamps, LogStatus, LogTail, Place, Stamps, Standing, shared_up_to,
+    LogProve, LogProveReply, LogStamps, LogStatus, LogTail, Place, Stamps, Standing, shared_up_to,
 };
 use beam_wire::message::ownership::LogBackupDetails;
-use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, LogIndex, Version};
 use futures::future::BoxFuture;
@@ -37,19 +36,10 @@ impl StandbyLog {
 
     async fn answer(&self, call: Incoming) -> Result<(), CallError> {
         match call.kind {
-            Kind::LogFollow => {
-                let call: Handle<LogFollow> = call.open()?;
-                Box::pin(self.stream(call.request.clone(), call, |followed| followed)).await
-            }
-            Kind::LogRead => {
-                let call: Handle<LogRead> = call.open()?;
-                let request = LogFollow { read: call.request.clone(), place: None };
-                Box::pin(self.stream(request, call, |followed| followed.entries)).await
-            }
+            Kind::LogFollow => Box::pin(self.stream(call.open()?)).await,
             Kind::LogTail => call.open::<LogTail>()?.reply(&self.tail().await?).await,
             Kind::LogInfo => call.open::<LogInfo>()?.reply(&self.status().info).await,
             Kind::LogStatus => call.open::<LogStatus>()?.reply(&self.status()).await,
-            Kind::LogBackups => call.open::<LogBackups>()?.reply(&self.backups()).await,
             Kind::LogBackupDetails => call.open::<LogBackupDetails>()?.reply(&self.backups().into()).await,
             Kind::LogProve => {
                 let mut call: Handle<LogProve> = call.open()?;
@@ -111,12 +101,8 @@ impl StandbyLog {
         CallError::later(Code::Unavailable, 500, format!("this standby has not read {} yet: {why}", self.bucket.url()))
     }
 
-    async fn stream<C: Call<Reply: Sync>>(
-        &self,
-        LogFollow { read, place }: LogFollow,
-        call: Handle<C>,
-        reply: fn(Followed) -> C::Reply,
-    ) -> Result<(), CallError> {
+    async fn stream(&self, call: Handle<LogFollow>) -> Result<(), CallError> {
+        let LogFollow { read, place } = call.request.clone();
         let listed = self.state.wait_for(|state| (state.point.is_some() || state.problem.is_some()).then_some(()));
         if self.env.timeout(LISTED_WITHIN, listed).await.is_err() {
             tracing::debug!("a reader begins before the bucket is listed");
@@ -127,7 +113,7 @@ impl StandbyLog {
         let before = read.epoch.map(|epoch| Version { epoch, index: LogIndex(read.from.0.saturating_sub(1)) });
         place.or(before.map(Place::of)).map_or(Ok(()), |place| check(&head, &place))?;
 
-        let mut stream = Stream { call, reply, head, next: read.from, has_replied: false };
+        let mut stream = Stream { call, head, next: read.from, has_replied: false };
         if !read.follow {
             return self.send(&mut stream, &self.deliveries.begin(&self.env)).await;
         }
@@ -145,7 +131,7 @@ impl StandbyLog {
     }
 
     /// Sends the entries up to the head, however long the bucket fails.
-    async fn send_patiently<C: Call<Reply: Sync>>(&self, stream: &mut Stream<C>) -> Result<(), CallError> {
+    async fn send_patiently(&self, stream: &mut Stream) -> Result<(), CallError> {
         let delivery = self.deliveries.begin(&self.env);
         loop {
             match self.send(stream, &delivery).await {
@@ -158,11 +144,7 @@ impl StandbyLog {
     }
 
     /// Sends the entries up to the head.
-    async fn send<C: Call<Reply: Sync>>(
-        &self,
-        stream: &mut Stream<C>,
-        delivery: &Delivery<'_>,
-    ) -> Result<(), CallError> {
+    async fn send(&self, stream: &mut Stream, delivery: &Delivery<'_>) -> Result<(), CallError> {
         let point = self.point()?;
         if point.record.epoch() != stream.head.epoch() {
             return Err(CallError::elsewhere(Code::Unavailable, "the backup has begun a new epoch"));
@@ -214,20 +196,19 @@ impl StandbyLog {
 }
 
 /// The entries on their way to one reader.
-struct Stream<C: Call> {
-    call: Handle<C>,
-    reply: fn(Followed) -> C::Reply,
+struct Stream {
+    call: Handle<LogFollow>,
     /// The head at which the reader's place was checked.
     head: Arc<Head>,
     next: LogIndex,
     has_replied: bool,
 }
 
-impl<C: Call<Reply: Sync>> Stream<C> {
+impl Stream {
     async fn send(&mut self, committed: LogIndex, entries: Vec<Entry>) -> Result<(), CallError> {
         let count = entries.len() as u64;
         let entries = Entries { epoch: self.head.epoch(), committed, first: self.next, entries };
-        let frame = (self.reply)(Followed { entries, log: Some(self.head.log), leader: None });
+        let frame = Followed { entries, log: Some(self.head.log), leader: None };
         self.call.reply(&frame).await?;
         self.next.0 += count;
         self.has_replied = true;

@@ -1,20 +1,21 @@
 //! Asks views for the pieces of a query.
 
 use super::Lookups;
-use super::traversals::{MergedNeighbours, Neighbours, traverses};
+use super::traversals::{Neighbours, traverses};
 use crate::exposure::Exposure;
-use crate::{Answer, Question, Topic, ranges_of};
+use crate::{Question, Topic, ranges_of};
 use beam_engine::{Fragments, Graphs, Schemas, Subjects};
+use beam_quarantine::query_text;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
-use beam_wire::message::contain::{QueryText, ViewPieceOf};
-use beam_wire::message::fragment::{FragmentOptions, FragmentRows, ViewFragment};
-use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal, ViewPiece};
+use beam_wire::message::Kind;
+use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
+use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal};
+use beam_wire::message::request::{FragmentRequest, TraverseOptions};
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
-use beam_wire::settings::RESERVED;
-use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
+use beam_wire::{CallError, Code, Point, Range, TermId, Version};
 use futures::future::BoxFuture;
 use quick_cache::sync::Cache;
 use std::sync::Arc;
@@ -32,35 +33,11 @@ impl Default for HarmlessPieces {
     }
 }
 
-impl<V: Views> Lookups<'_, V> {
-    /// Names the query to the views, if all of them understand that.
-    async fn ask_for_rows(
-        &self,
-        rows: Rows<'_>,
-        options: Option<&FragmentOptions>,
-    ) -> Result<Answer<FragmentRows>, CallError> {
-        let all_understand = self.fanout.views().table().iter().all(|view| view.record.names_queries());
-        let answer = match self.exposure.filter(|_| all_understand || options.is_some()) {
-            Some(exposure) => {
-                let named = RowsOf { rows: &rows, query: &exposure.query, memory_bytes: self.memory_bytes_max as u64 };
-                match options {
-                    Some(options) => self.fanout.ask(&RowsWith { named, options }, self.deadline, &self.tally).await?,
-                    None => self.fanout.ask(&named, self.deadline, &self.tally).await?,
-                }
-            }
-            None => self.fanout.ask(&rows, self.deadline, &self.tally).await?,
-        };
-        rows.has_done_no_harm();
-        self.exposure.inspect(|exposure| exposure.answered());
-        Ok(answer)
-    }
-}
-
-impl<V: Views> Fragments for Lookups<'_, V> {
+impl Fragments for Lookups<'_> {
     fn run<'a>(
         &'a self,
         piece: &'a Piece,
-        options: Option<&'a FragmentOptions>,
+        options: &'a FragmentOptions,
         subjects: Subjects,
         chunks_max: usize,
     ) -> BoxFuture<'a, Result<Option<Vec<FragmentRows>>, CallError>> {
@@ -73,7 +50,7 @@ impl<V: Views> Fragments for Lookups<'_, V> {
                     ids.skip(column).step_by(piece.given.len()).map(|id| TermId(*id).point()).collect()
                 }
             };
-            let space = options.map_or(Space::Subject, |options| options.space);
+            let space = options.space;
             let table = self.fanout.views().table();
             let served = table.iter().flat_map(|view| &view.status.serves).filter(|served| served.space == space);
             let served: Vec<Range> = served.map(|served| served.range).collect();
@@ -85,8 +62,24 @@ impl<V: Views> Fragments for Lookups<'_, V> {
             let (at, exposure, harmless) = (self.at, self.exposure, self.harmless);
             let has_expression = piece.sparql.contains("FILTER") || piece.sparql.contains(" AS ");
             let filtered = has_expression.then(|| xxh3_64(piece.sparql.as_bytes()));
-            let rows = Rows { at, piece, points, wanted, served, chunks_max, exposure, filtered, harmless };
-            let answer = self.ask_for_rows(rows, options).await?;
+            let memory_bytes = self.memory_bytes_max as u64;
+            let rows = Rows {
+                at,
+                piece,
+                options,
+                memory_bytes,
+                points,
+                wanted,
+                served,
+                chunks_max,
+                exposure,
+                filtered,
+                harmless,
+            };
+
+            let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await?;
+            rows.has_done_no_harm();
+            self.exposure.inspect(|exposure| exposure.answered());
             Ok(answer.complete.then_some(answer.found))
         })
     }
@@ -95,22 +88,15 @@ impl<V: Views> Fragments for Lookups<'_, V> {
         self.fanout.views().table().iter().all(traverses)
     }
 
-    fn know_union(&self) -> bool {
-        self.fanout.views().table().iter().all(|view| view.record.knows_union())
-    }
-
     fn traverse<'a>(
         &'a self,
         traversal: &'a Traversal,
         graphs: &'a Graphs,
     ) -> BoxFuture<'a, Result<Vec<AdjacencyLists>, CallError>> {
         Box::pin(async move {
-            let neighbours = Neighbours::new(self.at, traversal);
-            let answer = match graphs.are_several() {
-                true => self.fanout.ask(&MergedNeighbours { neighbours, graphs }, self.deadline, &self.tally).await?,
-                false => self.fanout.ask(&neighbours, self.deadline, &self.tally).await?,
-            };
-            Ok(answer.found)
+            let options = TraverseOptions { graphs: graphs.are_several().then(|| graphs.ids()) };
+            let neighbours = Neighbours::new(self.at, traversal, options);
+            Ok(self.fanout.ask(&neighbours, self.deadline, &self.tally).await?.found)
         })
     }
 
@@ -138,10 +124,6 @@ impl<V: Views> Fragments for Lookups<'_, V> {
         Box::pin(self.ask_for_last_write(request))
     }
 
-    fn take_options(&self) -> bool {
-        self.exposure.is_some() && self.fanout.views().table().iter().all(|view| view.record.runs_fragments())
-    }
-
     fn take_traffic(&self) -> Vec<Traffic> {
         self.tally.take_traffic()
     }
@@ -150,6 +132,8 @@ impl<V: Views> Fragments for Lookups<'_, V> {
 struct Rows<'a> {
     at: Version,
     piece: &'a Piece,
+    options: &'a FragmentOptions,
+    memory_bytes: u64,
     /// The point of each key's subject; empty if that is not given.
     points: Vec<Point>,
     chunks_max: usize,
@@ -189,11 +173,11 @@ impl Rows<'_> {
 }
 
 impl Question for Rows<'_> {
-    type Call = ViewPiece;
+    type Call = FragmentRequest;
     type Found = FragmentRows;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Query, at: self.at, space: Some(Space::Subject), wanted: &self.wanted }
+        Topic { asking: Asking::Query, at: self.at, space: Some(self.options.space), wanted: &self.wanted }
     }
 
     fn exposure(&self) -> Option<&Exposure> {
@@ -201,8 +185,7 @@ impl Question for Rows<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        let mut graphs = self.piece.default_graphs.iter().chain(self.piece.named_graphs.iter().flatten());
-        view.record.knows_union() || graphs.all(|graph| *graph != RESERVED.union)
+        view.supports(Kind::ViewFragment)
     }
 
     fn is_harmless(&self) -> bool {
@@ -214,7 +197,7 @@ impl Question for Rows<'_> {
         self.chunks_max + self.served.len()
     }
 
-    fn request(&self, range: Range) -> ViewPiece {
+    fn request(&self, range: Range) -> FragmentRequest {
         let mut piece = self.piece.clone();
         if !self.points.is_empty() {
             let (width, mut keys) = (size_of::<TermId>() * piece.given.len(), Vec::with_capacity(piece.keys.len()));
@@ -226,89 +209,21 @@ impl Question for Rows<'_> {
         let around =
             self.served.iter().copied().filter(|served| served.first <= range.first && range.last <= served.last);
         let common = around.reduce(|a, b| Range { first: a.first.max(b.first), last: a.last.min(b.last) });
-        ViewPiece { at: self.at, range: common.filter(|_| !self.points.is_empty()).unwrap_or(range), piece }
+        let range = if self.points.is_empty() { range } else { common.unwrap_or(range) };
+
+        // A validation has no text of a client, so the fragment stands for itself.
+        let query = self.exposure.map_or_else(|| query_text(&piece.sparql), |exposure| exposure.query.clone());
+        FragmentRequest {
+            at: self.at,
+            range,
+            fragment: piece,
+            query,
+            memory_bytes: self.memory_bytes,
+            wanted: self.options.clone(),
+        }
     }
 
-    fn take(&self, _: &ViewPiece, rows: PieceRows) -> Result<Vec<FragmentRows>, CallError> {
-        self.checked(FragmentRows { rows, are_undecided: true })
-    }
-}
-
-/// The same question with the query that the piece is of, which a view holds responsible if it ends.
-struct RowsOf<'a> {
-    rows: &'a Rows<'a>,
-    query: &'a QueryText,
-    memory_bytes: u64,
-}
-
-impl Question for RowsOf<'_> {
-    type Call = ViewPieceOf;
-    type Found = FragmentRows;
-
-    fn topic(&self) -> Topic<'_> {
-        self.rows.topic()
-    }
-
-    fn exposure(&self) -> Option<&Exposure> {
-        self.rows.exposure()
-    }
-
-    fn accepts(&self, view: &View) -> bool {
-        self.rows.accepts(view)
-    }
-
-    fn is_harmless(&self) -> bool {
-        self.rows.is_harmless()
-    }
-
-    fn limit(&self) -> usize {
-        self.rows.limit()
-    }
-
-    fn request(&self, range: Range) -> ViewPieceOf {
-        ViewPieceOf { piece: self.rows.request(range), query: self.query.clone(), memory_bytes: self.memory_bytes }
-    }
-
-    fn take(&self, request: &ViewPieceOf, rows: PieceRows) -> Result<Vec<FragmentRows>, CallError> {
-        self.rows.take(&request.piece, rows)
-    }
-}
-
-/// The same question with options.
-struct RowsWith<'a> {
-    named: RowsOf<'a>,
-    options: &'a FragmentOptions,
-}
-
-impl Question for RowsWith<'_> {
-    type Call = ViewFragment;
-    type Found = FragmentRows;
-
-    fn topic(&self) -> Topic<'_> {
-        Topic { space: Some(self.options.space), ..self.named.topic() }
-    }
-
-    fn exposure(&self) -> Option<&Exposure> {
-        self.named.exposure()
-    }
-
-    fn accepts(&self, view: &View) -> bool {
-        view.record.runs_fragments()
-    }
-
-    fn is_harmless(&self) -> bool {
-        self.named.is_harmless()
-    }
-
-    fn limit(&self) -> usize {
-        self.named.limit()
-    }
-
-    fn request(&self, range: Range) -> ViewFragment {
-        ViewFragment { piece: self.named.request(range), options: self.options.clone() }
-    }
-
-    fn take(&self, _: &ViewFragment, reply: FragmentRows) -> Result<Vec<FragmentRows>, CallError> {
-        self.named.rows.checked(reply)
+    fn take(&self, _: &FragmentRequest, reply: FragmentRows) -> Result<Vec<FragmentRows>, CallError> {
+        self.checked(reply)
     }
 }

@@ -1,33 +1,29 @@
 //! Keeps the SHACL shapes of the database at every commit.
 //!
-//! Views cannot judge shapes, which need facts of other partitions. So a write is [validated] here, and all that the validation has read
+//! Views cannot judge shapes, which need facts of other partitions. So a write is [validated](super::validate) here, and all that the validation has read
 //! joins its read set. Its [`Fence`] names the version of the shapes, and views reject it if these have changed since.
 //!
 //! Without shapes, a write reads nothing, and may be acknowledged before its verdict. That is safe because the log answers each append
 //! with the newest entry that is marked as a change of shapes. Only if this node knows nothing of that entry does it wait for the verdict.
 
-mod validated;
-
-use crate::transact::{Preconditions, Transactions, wrong_epoch};
+use super::verdict::wrong_epoch;
+use super::{PlannedWrite, Writes};
 use beam_engine::{Affected, Limits, QueryError, Shapes, Write};
-use beam_wire::command::{Fence, Rejection, Stamp, Verdict, Writer};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Position, Version};
-use bytes::Bytes;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a busy node lets a large write go first, after that has asked for it: some round trips around the world.
 const YIELD_FOR: Duration = Duration::from_millis(1500);
-const FENCED: Verdict = Verdict::Rejected(Rejection::Fenced);
 
 /// What an api node knows of the shapes.
 #[derive(Default)]
 pub(crate) struct ShapesInForce {
     state: Mutex<State>,
     /// Writes of many facts would mostly conflict with one another, so they take turns.
-    turn: tokio::sync::Mutex<()>,
+    pub(super) turn: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -40,18 +36,18 @@ struct State {
 }
 
 #[derive(Clone)]
-struct Known {
+pub(super) struct Known {
     /// The version that was read. At index 0, nothing was.
-    at: Version,
+    pub at: Version,
     /// No marked transaction was committed after it and up to this index.
-    through: LogIndex,
-    facts: Arc<[Fact]>,
+    pub through: LogIndex,
+    pub facts: Arc<[Fact]>,
     /// An earlier release may have stored ill-formed ones.
-    shapes: Result<Arc<Shapes>, QueryError>,
+    pub shapes: Result<Arc<Shapes>, QueryError>,
 }
 
 impl Known {
-    fn allows_all(&self) -> bool {
+    pub(super) fn allows_all(&self) -> bool {
         self.shapes.as_ref().is_ok_and(|shapes| shapes.is_empty())
     }
 }
@@ -77,7 +73,7 @@ impl ShapesInForce {
     }
 
     /// A transaction that was checked with some shapes has got past the fence.
-    fn passed(&self, checked: &Known, at: Version, now: Instant) {
+    pub(super) fn passed(&self, checked: &Known, at: Version, now: Instant) {
         let mut state = self.state();
         state.passed = Some(now);
         if let Some(known) = state.known.as_mut().filter(|known| known.at == checked.at) {
@@ -85,57 +81,39 @@ impl ShapesInForce {
         }
     }
 
+    /// A write of this node asks to go first.
+    pub(super) fn begin_to_yield(&self, now: Instant) {
+        self.state().yields_until = Some(now + YIELD_FOR);
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("no holder panics")
     }
 }
 
-impl Transactions {
-    /// As [`Transactions::append`], for the entry that commits a transaction. It is validated, and gets a stamp, whose time the log sets.
-    pub(crate) async fn commit(
-        &self,
-        preconditions: Preconditions,
-        body: Bytes,
-        writer: &Writer,
-        wait: bool,
-        deadline: Instant,
-    ) -> Result<(Version, Option<Verdict>), CallError> {
-        if self.format.has_stamps(preconditions.epoch).await == Some(true)
+impl Writes {
+    /// The shapes that this node takes to be in force for a write, and whether the write may have a stamp.
+    pub(super) async fn shapes_for(&self, write: &PlannedWrite, deadline: Instant) -> Result<(Known, bool), CallError> {
+        if self.format.has_stamps(write.epoch).await == Some(true)
             && let Some(log) = self.versions.identity().await
         {
             self.shapes.follow(log);
         }
-        let mut known = self.shapes.known(preconditions.epoch);
-        loop {
-            let is_read = known.at.index > LogIndex(0);
-            let has_stamps = is_read || self.has_stamps(preconditions).await?;
-            // Views that a recovery has started over have forgotten the last mark.
-            if has_stamps && !is_read && preconditions.epoch > Epoch(1) {
-                let at = Box::pin(self.newest_in(preconditions.epoch, deadline)).await?;
-                known = Box::pin(self.read_shapes(at, deadline)).await?;
-            }
-            self.yield_to_large(deadline).await;
-            if preconditions.changes_shapes || !known.allows_all() {
-                let (at, verdict) =
-                    Box::pin(self.commit_validated(preconditions, &body, known, writer, deadline)).await?;
-                return Ok((at, Some(verdict)));
-            }
-            let fence = Fence { checked_at: known.at.index, is_marked: false };
-            let stamped = if has_stamps { Stamp::untimed(writer.clone()).put_with(fence, &body) } else { body.clone() };
-            let (at, verdict) = self.append(preconditions, stamped, (!wait).then_some(known.through), deadline).await?;
-            if verdict.is_none_or(|verdict| verdict == Verdict::Committed) {
-                self.shapes.passed(&known, at, self.env.now());
-            }
-            if verdict != Some(FENCED) {
-                return Ok((at, verdict));
-            }
-            known = Box::pin(self.after_fence(&known, at, deadline)).await?;
+        let known = self.shapes.known(write.epoch);
+        let is_read = known.at.index > LogIndex(0);
+        let has_stamps = is_read || self.has_stamps(write).await?;
+
+        // Views that a recovery has started over have forgotten the last mark.
+        if has_stamps && !is_read && write.epoch > Epoch(1) {
+            let at = Box::pin(self.newest_in(write.epoch, deadline)).await?;
+            return Ok((Box::pin(self.read_shapes(at, deadline)).await?, has_stamps));
         }
+        Ok((known, has_stamps))
     }
 
     /// Whether writes are validated at a version.
     pub(crate) async fn has_shapes(&self, at: Version, deadline: Instant) -> Result<bool, CallError> {
-        let nothing = Write::clearing(&[], &self.settings.sources.limits);
+        let nothing = Write::clearing(&[], &self.sources.limits);
         Ok(!self.shapes_after(&nothing, at, deadline).await?.allows_all())
     }
 
@@ -144,13 +122,13 @@ impl Transactions {
         let _admitted = self.versions.admit_for(at, None, deadline).await?;
         let shapes = self.shapes_after(write, at, deadline).await?.shapes?;
         let affected = if write.has_shape_facts() { Affected::All } else { write.affected() };
-        let source = &self.settings.sources.at(at, deadline);
+        let source = &self.sources.at(at, deadline);
         write.validate(&shapes, &affected, source, self.limits(deadline), &self.env).await?;
         Ok(())
     }
 
     /// Fails if the transaction may need a fence, and cannot have one.
-    async fn has_stamps(&self, Preconditions { epoch, changes_shapes, .. }: Preconditions) -> Result<bool, CallError> {
+    async fn has_stamps(&self, &PlannedWrite { epoch, changes_shapes, .. }: &PlannedWrite) -> Result<bool, CallError> {
         match self.format.has_stamps(epoch).await {
             None if changes_shapes || epoch > Epoch(1) => {
                 Err(CallError::later(Code::Unavailable, 500, "no view has answered which command format is in force"))
@@ -164,7 +142,7 @@ impl Transactions {
     }
 
     /// The newest version that this node has heard of.
-    async fn newest_in(&self, epoch: Epoch, deadline: Instant) -> Result<Version, CallError> {
+    pub(super) async fn newest_in(&self, epoch: Epoch, deadline: Instant) -> Result<Version, CallError> {
         let mut at = self.versions.resolve_snapshot(Position::Recent, deadline).await?;
         if at.epoch < epoch {
             at = self.versions.tail(deadline).await?;
@@ -173,7 +151,7 @@ impl Transactions {
     }
 
     /// The shapes at an entry that was fenced off. If they are the same, the mark was that of a write that asks to go first.
-    async fn after_fence(&self, old: &Known, at: Version, deadline: Instant) -> Result<Known, CallError> {
+    pub(super) async fn after_fence(&self, old: &Known, at: Version, deadline: Instant) -> Result<Known, CallError> {
         // What is ahead of the log was read in a database that another has replaced.
         self.shapes.state().known.take_if(|known| known.at == old.at && old.at >= at);
         let new = self.read_shapes(at, deadline).await?;
@@ -184,16 +162,16 @@ impl Transactions {
         Ok(new)
     }
 
-    /// A write spends at most half of its time on that.
-    async fn yield_to_large(&self, deadline: Instant) {
+    /// Pauses while another write goes first, but for at most half of the time that is left.
+    pub(super) async fn yield_to_large(&self, deadline: Instant) {
         let (until, now) = (self.shapes.state().yields_until, self.env.now());
         if let Some(until) = until.filter(|until| *until > now) {
             self.env.sleep_until(until.min(now + deadline.saturating_duration_since(now) / 2)).await;
         }
     }
 
-    async fn read_shapes(&self, at: Version, deadline: Instant) -> Result<Known, CallError> {
-        let new = self.shapes_after(&Write::clearing(&[], &self.settings.sources.limits), at, deadline).await?;
+    pub(super) async fn read_shapes(&self, at: Version, deadline: Instant) -> Result<Known, CallError> {
+        let new = self.shapes_after(&Write::clearing(&[], &self.sources.limits), at, deadline).await?;
         let known = &mut self.shapes.state().known;
         if known.as_ref().is_none_or(|known| known.at < at) {
             *known = Some(new.clone());
@@ -202,8 +180,8 @@ impl Transactions {
     }
 
     /// The shapes of a version with a write laid over it.
-    async fn shapes_after(&self, write: &Write, at: Version, deadline: Instant) -> Result<Known, CallError> {
-        let source = &self.settings.sources.at(at, deadline);
+    pub(super) async fn shapes_after(&self, write: &Write, at: Version, deadline: Instant) -> Result<Known, CallError> {
+        let source = &self.sources.at(at, deadline);
         let old = self.shapes.known(at.epoch);
         let (facts, shapes) = match write.shape_facts(source).await {
             Ok(facts) if *facts == *old.facts && old.shapes.is_ok() => (old.facts, old.shapes),
@@ -220,7 +198,7 @@ impl Transactions {
         }
     }
 
-    fn limits(&self, deadline: Instant) -> Limits {
-        Limits { deadline: Some(deadline), ..self.settings.sources.limits.clone() }
+    pub(super) fn limits(&self, deadline: Instant) -> Limits {
+        Limits { deadline: Some(deadline), ..self.sources.limits.clone() }
     }
 }

@@ -1,15 +1,13 @@
-//! Who may write the settings and the shapes, and when. Nothing is inserted under the names of the union and of the default graph.
+//! The stage that decides who may write the settings and the shapes, and when. Nothing is inserted under the names of the union and of the default graph.
 
-use super::Settings;
-use crate::transact::Transactions;
+use super::{PlannedWrite, Sender, Writes};
 use beam_engine::QueryError;
-use beam_wire::command::{Bulk, Command, FactRef, JOINED_BYTES_MAX, Part, Transact};
+use beam_wire::command::{Bulk, Command, FactRef, Part, Transact};
 use beam_wire::message::condition::Receipt;
-use beam_wire::message::log::Entry;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::quic::{Lane, NodeAddress};
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
-use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Role, Term, TermId};
+use beam_wire::{CallError, Code, Fact, Role, Term, TermId};
 use futures::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -111,10 +109,10 @@ pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]
     graph.is_some() && facts.into_iter().flatten().any(|fact| fact.graph == graph)
 }
 
-impl Settings {
+impl Writes {
     /// Refuses a write unless the client may make it, and no api node would ignore it.
-    pub(crate) async fn check(&self, write: SettingsWrite, is_admin: bool) -> Result<(), CallError> {
-        if write > SettingsWrite::None && !is_admin {
+    pub(crate) async fn authorize(&self, write: SettingsWrite, sender: &Sender) -> Result<(), CallError> {
+        if write > SettingsWrite::None && !sender.is_admin {
             return Err(if write == SettingsWrite::Shapes {
                 QueryError::writes_shapes()
             } else {
@@ -126,8 +124,8 @@ impl Settings {
     }
 
     async fn check_releases(&self, write: SettingsWrite) -> Result<(), CallError> {
-        let mut others = self.directory.nodes_everywhere(Role::Api);
-        others.retain(|other| other.node != self.node);
+        let mut others = self.settings.directory.nodes_everywhere(Role::Api);
+        others.retain(|other| other.node != self.settings.node);
         let answers = join_all(others.iter().map(|other| self.ask_release(other))).await;
         for (NodeAddress { node, .. }, answer) in others.iter().zip(answers) {
             let problem = match answer {
@@ -148,53 +146,29 @@ impl Settings {
     /// Only releases with settings know this call.
     async fn ask_release(&self, node: &NodeAddress) -> Result<(), CallError> {
         let deadline = self.env.now() + ASK_TIMEOUT;
-        let asking = async { self.peers.peer(&node.target(), Lane::Calls).await?.ask(&NodeKinds, deadline).await };
+        let asking =
+            async { self.settings.peers.peer(&node.target(), Lane::Calls).await?.ask(&NodeKinds, deadline).await };
         let timed_out = |_| Err(CallError::elsewhere(Code::Unavailable, "timed out"));
         self.env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out).map(drop)
     }
-}
 
-impl Transactions {
     /// What the parts of a transaction write that were too large for one entry. Their pieces could not be checked one by one, so they
     /// are read from the log now.
-    pub(crate) async fn write_of_pieces(&self, bulk: &Bulk, deadline: Instant) -> Result<SettingsWrite, CallError> {
+    pub(crate) async fn write_of_pieces(
+        &self,
+        planned: &PlannedWrite,
+        deadline: Instant,
+    ) -> Result<SettingsWrite, CallError> {
         let reading = async {
             let mut write = SettingsWrite::None;
-            for entries in bulk.parts.iter().filter(|entries| entries.len() > 1) {
-                let joined = self.part_at(bulk.transact.epoch, entries).await?;
-                write = write.max(SettingsWrite::of_joined(&joined)?);
+            for entries in planned.parts.iter().filter(|entries| entries.len() > 1) {
+                if let Some((part, _)) = self.read_part(planned.epoch, entries).await? {
+                    write = write.max(SettingsWrite::of_part(&part)?);
+                }
             }
             Ok(write)
         };
         let timed_out = |_| Err(CallError::later(Code::Deadline, 500, "the parts were not read before the deadline"));
         self.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out)
-    }
-
-    /// The body of the part with these entries, from the log.
-    pub(crate) async fn part_at(&self, epoch: Epoch, entries: &[LogIndex]) -> Result<Vec<u8>, CallError> {
-        let mut joined = Vec::new();
-        for index in entries {
-            if joined.len() <= JOINED_BYTES_MAX {
-                joined.extend(self.piece_at(epoch, *index).await?);
-            }
-        }
-        Ok(joined)
-    }
-
-    /// The bytes of a piece, or the body of any other entry.
-    async fn piece_at(&self, epoch: Epoch, index: LogIndex) -> Result<Vec<u8>, CallError> {
-        let mut reader = self.log.read(Some(epoch), index, true);
-        while let Some(frame) = reader.next().await? {
-            let Some(entry) = index.0.checked_sub(frame.first.0).and_then(|i| frame.entries.get(i as usize)) else {
-                continue;
-            };
-            let Entry::Data { body, .. } = entry else { return Ok(Vec::new()) };
-            return Ok(if let Ok(Command::Piece(piece)) = Command::decode(body) {
-                piece.bytes.into()
-            } else {
-                body.to_vec()
-            });
-        }
-        Err(CallError::elsewhere(Code::Unavailable, format!("a log node ended the stream before entry {index}")))
     }
 }

@@ -4,8 +4,9 @@
 //! verdicts. A retried id is usually a few seconds old, so few entries are read. An id as old as the verdict window costs reading that
 //! whole window, so only a few calls search at once. Older ids are refused.
 
+use super::Writes;
+use super::verdict::{still_known, verdict};
 use crate::admit::Limit;
-use crate::transact::{Transactions, still_known, verdict};
 use beam_wire::command::{Command, Verdict};
 use beam_wire::message::api::CommittedReply;
 use beam_wire::message::log::Entry;
@@ -23,35 +24,30 @@ pub(super) fn limit() -> Limit {
     Limit::new(SEARCHES_MAX, "calls already search the log for transactions on this node", RETRY_AFTER_MS)
 }
 
-impl Transactions {
+impl Writes {
     /// Where the transaction was committed, if it was, as of a version that includes everything acknowledged before this call.
-    pub(super) async fn committed(&self, id: TransactionId, deadline: Instant) -> Result<CommittedReply, CallError> {
+    pub(crate) async fn committed(&self, id: TransactionId, deadline: Instant) -> Result<CommittedReply, CallError> {
         let _searching = self.searches.enter()?;
         let at = self.versions.tail(deadline).await?;
         // The window bounds how far back the id may lie.
         let unknown =
             || CallError::later(Code::Unavailable, 500, "no view is connected yet that knows the transaction window");
         still_known(id, at.index, self.versions.window().ok_or_else(unknown)?)?;
-        let reading = self.with_id(id, at);
+        let reading = self.first_commit(id, at, deadline);
         let timed_out = |_| Err(CallError::later(Code::Deadline, 500, "the log was not searched before the deadline"));
-        let found = self.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out)?;
-        let mut committed = None;
-        for index in found {
-            match verdict(&self.fanout, Version { index, ..at }, deadline).await? {
-                Verdict::Committed => committed = Some(index),
-                Verdict::Duplicate { of } => committed = Some(of),
-                // An attempt of another epoch, with a conflict, or with an expired id: it changed nothing.
-                Verdict::Rejected(_) | Verdict::Conflict { .. } | Verdict::Expired => {}
-            }
-        }
+        let committed = self.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out)?;
         Ok(CommittedReply { at, committed })
     }
 
-    /// The entries that carry an id, up to a version.
-    async fn with_id(&self, id: TransactionId, at: Version) -> Result<Vec<LogIndex>, CallError> {
-        let mut found = Vec::new();
+    /// Searches the entries that carry an id, up to a version.
+    async fn first_commit(
+        &self,
+        id: TransactionId,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<Option<LogIndex>, CallError> {
         if id.born >= at.index {
-            return Ok(found);
+            return Ok(None);
         }
         let mut reader = self.log.read(Some(at.epoch), id.born.next(), true);
         while reader.position() <= at.index {
@@ -66,12 +62,18 @@ impl Transactions {
                     Ok(Command::Bulk(bulk)) => Some(bulk.transact.id),
                     _ => None,
                 };
-                if of == Some(id) {
-                    found.push(index);
+                if of != Some(id) {
+                    continue;
+                }
+                match verdict(&self.sources.fanout, Version { index, ..at }, deadline).await? {
+                    Verdict::Committed => return Ok(Some(index)),
+                    Verdict::Duplicate { of } => return Ok(Some(of)),
+                    // An attempt of another epoch, with a conflict, or with an expired id has changed nothing.
+                    Verdict::Rejected(_) | Verdict::Conflict { .. } | Verdict::Expired => {}
                 }
             }
         }
-        Ok(found)
+        Ok(None)
     }
 }
 

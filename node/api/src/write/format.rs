@@ -2,9 +2,9 @@
 
 use beam_fanout::position;
 use beam_remote::view::{Asking, RemoteViews, View, Views};
-use beam_wire::command::{BULK_FORMAT, STAMP_FORMAT};
+use beam_wire::command::{BULK_FORMAT, SPARING_FORMAT, STAMP_FORMAT};
 use beam_wire::env::Env;
-use beam_wire::message::view::{ViewRules, ViewRulesReply};
+use beam_wire::message::view::ViewRules;
 use beam_wire::{CallError, Code, Epoch};
 use futures::stream::{FuturesUnordered, StreamExt};
 use std::sync::{Mutex, MutexGuard};
@@ -59,6 +59,12 @@ impl FormatInForce {
         }
     }
 
+    /// Whether it is known that a clear of all graphs leaves the settings and the shapes alone.
+    pub async fn spares_system_graphs(&self, epoch: Epoch) -> bool {
+        let known = self.known_of(epoch).and_then(|known| known.format);
+        known >= Some(SPARING_FORMAT) || Box::pin(self.ask(epoch)).await >= Some(SPARING_FORMAT)
+    }
+
     /// Refuses a large transaction unless it is known that all views can apply it.
     pub async fn check_takes_bulks(&self) -> Result<(), CallError> {
         match self.takes_bulks().await {
@@ -102,11 +108,7 @@ impl FormatInForce {
         if !after.is_zero() {
             self.env.sleep(after).await;
         }
-        match self.views.call(view, Asking::Verdict, ViewRules, deadline).next().await? {
-            Ok(ViewRulesReply { format, .. }) => format,
-            // It runs the first release.
-            Err(error) => (error.code == Code::UnknownKind).then_some(1),
-        }
+        self.views.call(view, Asking::Verdict, ViewRules, deadline).next().await?.ok()?.format
     }
 
     fn known_of(&self, epoch: Epoch) -> Option<Known> {

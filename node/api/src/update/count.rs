@@ -1,0 +1,83 @@
+//! Counts the facts of the graphs that an update clears.
+
+use super::Updates;
+use crate::write::whole_graphs;
+use beam_engine::Source;
+use beam_engine::includes;
+use beam_fanout::{Question, Tally, Topic};
+use beam_remote::view::Asking;
+use beam_wire::Space;
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::view::{Counts, ViewCount};
+use beam_wire::settings::RESERVED;
+use beam_wire::{CallError, Fact, Range, TermId, Version};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// How long cleared graphs may take to count.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
+/// So many settings are looked through to find that no other graph has facts.
+const SETTINGS_SKIPPED_MAX: usize = 64;
+
+/// Whether some clears are known to delete nothing.
+pub(super) async fn are_empty(source: &dyn Source, clears: &[GraphPattern]) -> Result<bool, CallError> {
+    let found = source.lookup(whole_graphs(clears), SETTINGS_SKIPPED_MAX).await?;
+    let is_cleared = |fact: &Fact| clears.iter().any(|graphs| includes(*graphs, &fact.graph));
+    Ok(found.complete && !found.facts.iter().any(is_cleared))
+}
+
+impl Updates {
+    /// The number of facts that some clears delete at a version; none if counting takes too long.
+    pub(super) async fn count_cleared(&self, clears: &[GraphPattern], at: Version) -> Option<u64> {
+        let has_all_named = clears.iter().any(|graphs| matches!(graphs, GraphPattern::Any | GraphPattern::AnyNamed));
+        let has_default = clears.iter().any(|graphs| graphs.matches(&TermId::DEFAULT_GRAPH));
+        let named = clears
+            .iter()
+            .filter_map(|graphs| if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None });
+        let named = BTreeSet::from_iter(named);
+
+        // No graph may count twice.
+        let mut counted = Vec::from_iter(has_default.then_some(GraphPattern::Default));
+        let mut spared = Vec::new();
+        if has_all_named {
+            counted.push(GraphPattern::AnyNamed);
+            spared
+                .extend(RESERVED.system().into_iter().filter(|graph| !named.contains(graph)).map(GraphPattern::Named));
+        } else {
+            counted.extend(named.into_iter().map(GraphPattern::Named));
+        }
+        Some(self.count(&counted, at).await?.saturating_sub(self.count(&spared, at).await?))
+    }
+
+    async fn count(&self, graphs: &[GraphPattern], at: Version) -> Option<u64> {
+        if graphs.is_empty() {
+            return Some(0);
+        }
+        let question = CountAll { at, patterns: whole_graphs(graphs) };
+        let counted = self.sources.fanout.ask(&question, self.env.now() + COUNT_TIMEOUT, &Tally::default()).await;
+        counted.ok().map(|counted| counted.found.iter().sum())
+    }
+}
+
+/// Asks for the number of facts that match some patterns.
+struct CountAll {
+    at: Version,
+    patterns: Vec<Pattern>,
+}
+
+impl Question for CountAll {
+    type Call = ViewCount;
+    type Found = u64;
+
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Scan, at: self.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
+    }
+
+    fn request(&self, range: Range) -> ViewCount {
+        ViewCount { at: self.at, space: Space::Subject, range, patterns: self.patterns.clone(), limit: u64::MAX }
+    }
+
+    fn take(&self, _: &ViewCount, reply: Counts) -> Result<Vec<u64>, CallError> {
+        Ok(reply.counts)
+    }
+}

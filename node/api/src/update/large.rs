@@ -1,0 +1,87 @@
+//! Sends the changes of a large update to the log. What an operation maps one by one is copied from views as a stream.
+
+use super::Updates;
+use crate::version::resolve::reason_by;
+use crate::write::{Collected, Parts};
+use beam_engine::{Change, QueryError, Source};
+use beam_engine::{Large, StreamedMap};
+use beam_fanout::Tally;
+use beam_fanout::snapshot::{Wanted, facts, graph_facts};
+use beam_wire::settings::RESERVED;
+use beam_wire::{CallError, Code, Fact, Term, TermId, TransactionId, Version};
+use futures::StreamExt;
+use std::collections::BTreeSet;
+use tokio::time::Instant;
+
+impl Updates {
+    /// Collects the facts of an update that was planned at the version `read`.
+    pub(super) async fn collect(
+        &self,
+        id: TransactionId,
+        read: Version,
+        large: Large,
+        deadline: Instant,
+    ) -> Result<Collected, CallError> {
+        let Large { mut planned, maps } = large;
+        // Views would reject a part with an invalid term, and could not name the term.
+        planned.terms.values().try_for_each(Term::check).map_err(super::invalid_term)?;
+
+        let mut parts = Parts::new(&self.writes, id, read, deadline);
+        // The maps come first, because they may take back planned inserts.
+        for map in &maps {
+            self.map_all(map, read, &mut planned.inserts, |id| planned.terms.get(id), &mut parts, deadline).await?;
+        }
+        for (change, facts) in [(Change::Delete, &planned.deletes), (Change::Insert, &planned.inserts)] {
+            for fact in facts {
+                parts.add(change, fact, |id| planned.terms.get(id)).await?;
+            }
+        }
+        parts.finish().await
+    }
+
+    /// Maps each fact of a version, as it arrives from the views.
+    async fn map_all<'t>(
+        &self,
+        map: &StreamedMap,
+        at: Version,
+        planned_inserts: &mut BTreeSet<Fact>,
+        term: impl Fn(&TermId) -> Option<&'t Term> + Copy,
+        parts: &mut Parts<'_>,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        let wanted = Wanted { at, graphs: map.graphs(), idle: reason_by(self.env.now(), deadline) - self.env.now() };
+        let mapping = async {
+            let tally = Tally::default();
+            let mut pages = match graph_facts(&self.env, &self.sources.fanout, wanted, &tally) {
+                Some(pages) => pages,
+                None => facts::stream(&self.env, self.sources.fanout.views().clone(), wanted),
+            };
+            while let Some(batch) = parts.meanwhile(pages.next()).await?.transpose()? {
+                for stored in &batch {
+                    for (change, fact) in map.changes(stored) {
+                        if change == Change::Delete {
+                            planned_inserts.remove(&fact);
+                        }
+                        parts.add(change, check_mapped(&fact)?, term).await?;
+                    }
+                }
+            }
+            Ok(())
+        };
+        let timed_out = |_| Err(CallError::never(Code::Deadline, "the update exceeded its deadline"));
+        self.env.timeout_at(deadline, mapping).await.unwrap_or_else(timed_out)
+    }
+}
+
+/// Facts that are mapped as a stream were not checked when the update was planned. They may not be in a reserved graph.
+fn check_mapped(fact: &Fact) -> Result<&Fact, CallError> {
+    match fact.graph {
+        graph if graph == RESERVED.union => Err(QueryError::writes_union().into()),
+        graph if RESERVED.is_system(&graph) => {
+            let message =
+                "a large operation cannot change the settings or the shapes through a variable: name their graph";
+            Err(CallError::never(Code::TooLarge, message))
+        }
+        _ => Ok(fact),
+    }
+}

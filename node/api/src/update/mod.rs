@@ -1,0 +1,236 @@
+//! The route of SPARQL updates: it reads a version and plans the changes, and does so again after a conflict.
+//!
+//! It does not wait to learn the latest version, which takes a round trip between datacenters. It reads the newest one that this node
+//! knows. If its entry is committed, nothing that it has read was changed in between, so the version made no difference. Every other
+//! outcome rests on the read alone, and counts only once the log has confirmed the version.
+//!
+//! All attempts have the same id. An attempt with a conflict changes nothing, so one of them at most is committed, and a caller that
+//! lost the answer can send the update again without doing it twice.
+//!
+//! An update that has nothing to change appends no entry, and its id stays unused. Another api node may have received the same update and
+//! still commit it. So the answer says that nothing was appended, and callers that must rule this out can use up the id.
+
+mod count;
+mod large;
+mod plan;
+mod unwritten;
+
+use crate::settings::Settings;
+use crate::source::Sources;
+use crate::version::Versions;
+use crate::version::resolve::reason_by;
+use crate::write::{AwaitVerdict, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes, Written};
+use beam_engine::{ChangedFacts, Large, Limits, Text, Update, Web};
+use beam_fanout::exposure::{Exposure, Origin, Requests};
+use beam_quarantine::update_text;
+use beam_wire::command::Verdict;
+use beam_wire::env::Env;
+use beam_wire::message::api::{CountedOutcome, Effect, Outcome};
+use beam_wire::message::condition::Condition;
+use beam_wire::message::request::{ApiModify, UpdateOptions};
+use beam_wire::shacl::Violation;
+use beam_wire::term::TermError;
+use beam_wire::{CallError, Code, LogIndex, Version};
+use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
+use plan::{Counts, Facts, Snapshot};
+use std::sync::Arc;
+use tokio::time::Instant;
+use unwritten::{before_writing, end_of_step};
+
+/// An update as it was asked.
+#[derive(Clone, Copy)]
+struct Asked<'a> {
+    request: &'a ApiModify,
+    sender: &'a Sender,
+    /// An attempt was made in an earlier epoch, which may have committed it.
+    has_crossed_epochs: bool,
+    /// None unless it has SERVICE or LOAD.
+    web: Option<&'a Arc<dyn Web>>,
+    exposure: &'a Exposure,
+    deadline: Instant,
+}
+
+impl Asked<'_> {
+    /// Runs a step that comes before the commit. Its errors say so, unless an earlier attempt may have committed.
+    async fn before_writing<T>(
+        self,
+        env: &Env,
+        until: Instant,
+        step: BoxFuture<'_, Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        if self.has_crossed_epochs { step.await } else { before_writing(env, until, step).await }
+    }
+}
+
+/// What updates need: that of a query to read, and that of a transaction to write.
+pub(crate) struct Updates {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub sources: Arc<Sources>,
+    pub requests: Arc<Requests>,
+    pub writes: Arc<Writes>,
+    pub settings: Arc<Settings>,
+}
+
+impl Updates {
+    /// Makes the change, if there is anything to change.
+    /// With `counted`, it also finds out how many facts that changes, which takes a few look-ups.
+    pub(super) async fn update(
+        &self,
+        request: &ApiModify,
+        mut sender: Sender,
+        origin: Origin,
+    ) -> Result<CountedOutcome, CallError> {
+        let deadline = origin.deadline;
+        let exposure = &*self.requests.expose(origin, update_text(request)).await?;
+        sender.is_admin &= !request.options.protects_settings;
+        let asked = Asked { request, sender: &sender, has_crossed_epochs: false, web: None, exposure, deadline };
+
+        let work = self.requests.work(exposure);
+        match work.polling(Box::pin(self.change(asked))).await {
+            Ok(outcome) => {
+                work.completed();
+                self.requests.completed(exposure);
+                Ok(outcome)
+            }
+            Err(error) => match Violation::of(&error) {
+                Some(violation) if request.options.scope.read.is_some() => Err(violation.restrict().into()),
+                _ => Err(exposure.failed(error).await),
+            },
+        }
+    }
+
+    async fn change(&self, asked: Asked<'_>) -> Result<CountedOutcome, CallError> {
+        let Asked { request, sender, exposure, deadline, .. } = asked;
+        let UpdateOptions { base_iri, scope, counted, condition, .. } = &request.options;
+        exposure.set_evaluating(true);
+        let text = Text { sparql: &request.sparql, base: base_iri.as_deref(), dataset: scope.dataset.as_ref() };
+        let limits = self.sources.limits_of(scope, exposure, deadline)?;
+        let parsed_by = end_of_step(&self.env, deadline);
+        let limits = Limits { deadline: Some(parsed_by), ..limits };
+        let update = before_writing(&self.env, parsed_by, text.update(&limits, &self.env).err_into().boxed()).await?;
+        exposure.set_evaluating(false);
+        let web = match update.calls_out {
+            true => Some(Box::pin(self.sources.outside.enter(asked.request.options.federates, deadline)).await?),
+            false => None,
+        };
+
+        // A conflict with a condition is for the caller to resolve.
+        let replan = if condition.is_some() { Replan::Never } else { Replan::UntilDeadline };
+        let order = Order { sender, wait: AwaitVerdict::always_if(*counted), replan, deadline };
+        let mut route = Updating {
+            updates: self,
+            update: &update,
+            asked: Asked { web: web.as_ref(), ..asked },
+            guess: None,
+            counts: None,
+        };
+        let written = self.writes.commit(&mut route, order).await?;
+
+        let effect = if *counted { Box::pin(route.effect(&written)).await } else { None };
+        Ok(CountedOutcome { outcome: Outcome { version: written.version, attempts: written.plans }, effect })
+    }
+
+    /// How many facts the update has changed when it was committed at a version. None if they can't be counted any more.
+    async fn effect_at(&self, update: &Update, asked: Asked<'_>, committed: Version) -> Option<Effect> {
+        let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
+        let planned = self.plan(update, asked, before).await;
+        asked.exposure.set_evaluating(false);
+        match planned {
+            Ok(planned) => planned.counts.map(|counts| counts.effect).filter(|effect| effect.exact),
+            Err(error) => {
+                tracing::debug!("the changes of the update at {committed} are not counted: {error}");
+                None
+            }
+        }
+    }
+
+    /// The same for changes that are known to be the committed ones.
+    async fn recount(&self, changed: &ChangedFacts, committed: Version, deadline: Instant) -> Option<Effect> {
+        let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
+        let source = self.sources.at(before, reason_by(self.env.now(), deadline));
+        let effect = changed.effect(&source, 0).await;
+        effect.inspect_err(|error| tracing::debug!("the changes at {committed} are not counted: {error}")).ok()
+    }
+}
+
+/// One update on its way through the pipeline.
+struct Updating<'a> {
+    updates: &'a Updates,
+    update: &'a Update,
+    asked: Asked<'a>,
+    /// The version of the last plan, unless it is known to have been the latest.
+    guess: Option<Version>,
+    counts: Option<Box<Counts>>,
+}
+
+impl Route for Updating<'_> {
+    fn plan(&mut self) -> BoxFuture<'_, Result<Plan, CallError>> {
+        Box::pin(async move {
+            let Updating { updates, update, asked, .. } = *self;
+            let snapshot = updates.snapshot(update, asked.request, asked.deadline).await?;
+            let (Snapshot { version: read, is_guess }, planned) = match snapshot.is_guess {
+                true => Box::pin(updates.plan_ahead(update, asked, snapshot.version)).await?,
+                false => (snapshot, updates.plan(update, asked, snapshot.version).await?),
+            };
+            asked.exposure.set_evaluating(false);
+
+            self.guess = is_guess.then_some(read);
+            self.counts = planned.counts;
+            Ok(match planned.facts {
+                Facts::None => Plan::Nothing(read),
+                Facts::Entry(write) => Plan::Write(write),
+                Facts::Large(large, reads) => Plan::Write(Box::pin(self.stage(*large, read, reads)).await?),
+            })
+        })
+    }
+
+    fn cross_epochs(&mut self) -> bool {
+        self.asked.has_crossed_epochs = true;
+        true
+    }
+}
+
+impl Updating<'_> {
+    /// Sends ahead the facts that do not fit into the last entry.
+    async fn stage(&mut self, mut large: Large, read: Version, reads: Vec<u64>) -> Result<PlannedWrite, CallError> {
+        let Asked { request, deadline, .. } = self.asked;
+        let env = &self.updates.env;
+        let clears = std::mem::take(&mut large.planned.clears);
+        let collecting = self.updates.collect(request.id, read, large, deadline).boxed();
+        let collected = self.asked.before_writing(env, end_of_step(env, deadline), collecting).await?;
+
+        if let Some(Counts { effect, changed: None }) = self.counts.as_deref_mut() {
+            effect.inserted += collected.inserts;
+            effect.deleted += collected.deletes;
+            effect.exact = collected.inserts + collected.deletes == 0;
+        }
+        let condition = request.options.condition.as_ref();
+        collected.into_write(clears, |facts| Condition::transact(condition, facts, request.id, read, reads))
+    }
+
+    /// How many facts the update has changed; none if that is unknown.
+    async fn effect(&self, written: &Written) -> Option<Effect> {
+        if written.plans == 0 {
+            return Some(Effect { inserted: 0, deleted: 0, exact: true });
+        }
+        let Counts { effect, changed } = self.counts.as_deref()?;
+        let is_duplicate = matches!(written.verdict, Some(Verdict::Duplicate { .. }));
+        let may_have_missed_writes = self.guess.is_some_and(|guess| guess.index.next() < written.version.index);
+        match changed {
+            // The plan may have read the update's own first copy.
+            Some(_) if is_duplicate => self.updates.effect_at(self.update, self.asked, written.version).await,
+            None if is_duplicate => None,
+            // The look-ups for the counts are in no read set.
+            Some(changed) if may_have_missed_writes => {
+                self.updates.recount(changed, written.version, self.asked.deadline).await
+            }
+            _ => Some(*effect),
+        }
+    }
+}
+
+fn invalid_term(error: TermError) -> CallError {
+    CallError::never(Code::Invalid, error.to_string())
+}

@@ -1,0 +1,239 @@
+//! Chooses the version that an update reads, and plans its changes there.
+
+use super::unwritten::end_of_step;
+use super::{Asked, Updates, count, invalid_term};
+use crate::write::{PlannedWrite, Route};
+use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, Update, plan_update};
+use beam_fanout::lookup::Lookups;
+use beam_rdf::read::Quad;
+use beam_wire::command::{Builder, Bulk};
+use beam_wire::env::Size;
+use beam_wire::message::api::Effect;
+use beam_wire::message::condition::Condition;
+use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::message::request::{ApiModify, UpdateOptions};
+use beam_wire::probe::{Bug, is_planted};
+use beam_wire::{CallError, Code, Position, Version};
+use futures::{FutureExt, TryFutureExt};
+use std::pin::pin;
+use tokio::time::Instant;
+
+/// The version that an attempt reads.
+#[derive(Clone, Copy)]
+pub(super) struct Snapshot {
+    pub version: Version,
+    /// It stands for the latest version, and may be older.
+    pub is_guess: bool,
+}
+
+impl Snapshot {
+    fn certain(version: Version) -> Snapshot {
+        Snapshot { version, is_guess: false }
+    }
+}
+
+/// What an update writes; and how many facts that changes, if they are counted.
+pub(super) struct Planned {
+    pub facts: Facts,
+    pub counts: Option<Box<Counts>>,
+}
+
+pub(super) enum Facts {
+    None,
+    /// One entry of the log.
+    Entry(PlannedWrite),
+    /// Clears, or several entries; and the read set.
+    Large(Box<Large>, Vec<u64>),
+}
+
+/// How many facts some changes affect at the version that was read.
+pub(super) struct Counts {
+    pub effect: Effect,
+    /// None if the facts are too many to be looked up. They are then counted as they leave for the log.
+    pub changed: Option<ChangedFacts>,
+}
+
+impl Updates {
+    /// The version at which the update's conditions are read. An update without conditions reads nothing, so any version will do, unless its
+    /// changes are counted.
+    pub(super) async fn snapshot(
+        &self,
+        update: &Update,
+        request: &ApiModify,
+        deadline: Instant,
+    ) -> Result<Snapshot, CallError> {
+        let since = request.options.condition.as_ref().map(|condition| condition.since);
+        let position = match since {
+            _ if request.options.counted || update.needs_read() => Position::Latest,
+            Some(since) => Position::AtLeast(since),
+            None => Position::Recent,
+        };
+        // A conflict with a condition is final, so it must not come from a wrong guess. Other servers would be called twice for one.
+        let may_guess = position == Position::Latest && since.is_none() && !update.calls_out;
+        let snapshot = match may_guess.then(|| self.versions.guess_latest()).flatten() {
+            Some(version) => Snapshot { version, is_guess: true },
+            None => Snapshot::certain(self.versions.resolve(position, deadline).await?),
+        };
+        self.check_seen(request, deadline).await?;
+        Ok(snapshot)
+    }
+
+    /// Fails if a recovery has lost a version that the caller has seen.
+    async fn check_seen(&self, request: &ApiModify, deadline: Instant) -> Result<(), CallError> {
+        let since = request.options.condition.as_ref().map(|condition| condition.since);
+        for least in request.options.at_least.into_iter().chain(since) {
+            self.versions.current(least, deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Plans at a guess, while the log is asked for the latest version. Only the plan of one entry goes ahead without the answer. If the
+    /// guess proves outdated, planning begins again at once, so it has lost no more than the wait for that answer.
+    pub(super) async fn plan_ahead(
+        &self,
+        update: &Update,
+        asked: Asked<'_>,
+        guess: Version,
+    ) -> Result<(Snapshot, Planned), CallError> {
+        let mut asking = pin!(self.versions.tail(asked.deadline));
+        let mut planning = self.plan(update, asked, guess).boxed();
+        let latest = tokio::select! { biased;
+            latest = &mut asking => latest?,
+            planned = &mut planning => {
+                if planned.as_ref().is_ok_and(Planned::needs_no_confirmation) || is_planted(Bug::SnapshotUnconfirmed) {
+                    return Ok((Snapshot { version: guess, is_guess: true }, planned?));
+                }
+                asked.exposure.set_evaluating(false);
+                planning = std::future::ready(planned).boxed();
+                asking.await?
+            }
+        };
+        if latest == guess {
+            return Ok((Snapshot::certain(guess), planning.await?));
+        }
+        drop(planning);
+        asked.exposure.set_evaluating(false);
+        self.check_seen(asked.request, asked.deadline).await?;
+        Ok((Snapshot::certain(latest), self.plan(update, asked, latest).await?))
+    }
+
+    /// What makes the update's changes at a version. The update holds a slot only here, and not while it waits for the log.
+    pub(super) async fn plan(&self, update: &Update, asked: Asked<'_>, read: Version) -> Result<Planned, CallError> {
+        let Asked { request, sender, exposure, deadline, .. } = asked;
+        let options @ UpdateOptions { counted, scope, condition, .. } = &request.options;
+        let takes_bulks = self.writes.format.takes_bulks().await != Some(false);
+        let entry_facts_max = takes_bulks.then_some(self.env.sizes().get(Size::EntryFacts));
+        let _admitted = self.versions.admit_for(read, options.tenant.as_ref(), deadline).await?;
+        exposure.set_evaluating(true);
+        let mut limits =
+            Limits { entry_facts_max, web: asked.web.cloned(), ..self.sources.limits_of(scope, exposure, deadline)? };
+        let planned_by = end_of_step(&self.env, deadline);
+        limits.deadline = Some(planned_by);
+        if !sender.is_admin {
+            limits.rights = limits.rights.protecting_settings();
+        }
+        let memory_bytes_max = limits.memory_bytes_max;
+        let source = Lookups { memory_bytes_max, exposure: Some(exposure), ..self.sources.at(read, deadline) };
+        let choices = update.choices(options.union_default_graph, options.infer);
+        let plan = |settings| {
+            let planning = plan_update(update, &source, choices.apply(settings, limits.clone()), &self.env);
+            planning.map(|changes| changes.map_err(refusal)).boxed()
+        };
+        let planning = match choices.need_settings() {
+            true => self.settings.run_with(read, deadline, plan).boxed(),
+            false => plan(Default::default()),
+        };
+        let changes = asked.before_writing(&self.env, planned_by, planning).await?;
+
+        let check = || has_no_effect(&changes, &source).boxed();
+        if condition.is_none() && asked.before_writing(&self.env, planned_by, check()).await? {
+            return Ok(Planned { facts: Facts::None, counts: None });
+        }
+        let counts = if *counted { Box::pin(self.counts(&changes, &source, &limits)).await? } else { None };
+        Ok(Planned { facts: Facts::of(changes, request, read, takes_bulks)?, counts })
+    }
+
+    /// None if the cleared graphs take too long to count.
+    async fn counts(
+        &self,
+        changes: &Changes,
+        source: &Lookups<'_>,
+        limits: &Limits,
+    ) -> Result<Option<Box<Counts>>, CallError> {
+        let clears = changes.large.as_ref().map_or(&[][..], |large| &large.planned.clears);
+        let Some(cleared) = self.count_cleared(clears, source.at).await else { return Ok(None) };
+        if changes.large.as_ref().is_some_and(|large| !is_short(large, limits)) {
+            return Ok(Some(Box::new(Counts {
+                effect: Effect { inserted: 0, deleted: cleared, exact: false },
+                changed: None,
+            })));
+        }
+        let changed = ChangedFacts::of(changes, limits)?;
+        Ok(Some(Box::new(Counts { effect: changed.effect(source, cleared).await?, changed: Some(changed) })))
+    }
+}
+
+impl Planned {
+    /// Whether a plan at an outdated version costs no more than one entry with a conflict.
+    fn needs_no_confirmation(&self) -> bool {
+        const FEW_FACTS: usize = 1024;
+        match &self.facts {
+            Facts::None => false,
+            Facts::Entry(_) => true,
+            // Cleared graphs are not counted again.
+            Facts::Large(large, _) => {
+                let facts = large.planned.deletes.len() + large.planned.inserts.len();
+                self.counts.is_none() && large.maps.is_empty() && facts <= FEW_FACTS
+            }
+        }
+    }
+}
+
+impl Facts {
+    fn of(changes: Changes, request: &ApiModify, read: Version, takes_bulks: bool) -> Result<Facts, CallError> {
+        if let Some(large) = changes.large {
+            return Ok(Facts::Large(Box::new(large), changes.reads));
+        }
+        let mut builder = Builder::new();
+        for Quad { fact, graph } in changes.deletes {
+            builder.delete(fact, graph).map_err(invalid_term)?;
+        }
+        for Quad { fact, graph } in changes.inserts {
+            builder.insert(fact, graph).map_err(invalid_term)?;
+        }
+
+        // Long terms may need several entries, too, unless they compress well.
+        let may_be_large = takes_bulks && builder.bytes() > BODY_BYTES_MAX;
+        let spare =
+            may_be_large.then(|| builder.clone().build(read.epoch, request.id, read.index, changes.reads.clone()));
+        let transact =
+            Condition::transact(request.options.condition.as_ref(), builder, request.id, read, changes.reads);
+        match (PlannedWrite::new(Bulk { transact, clears: Vec::new(), parts: Vec::new() }), spare) {
+            (Err(error), Some(whole)) if error.code == Code::TooLarge => {
+                Ok(Facts::Large(Box::new(Large::of(&whole)), whole.reads))
+            }
+            (write, _) => write.map(Facts::Entry),
+        }
+    }
+}
+
+async fn has_no_effect(changes: &Changes, source: &Lookups<'_>) -> Result<bool, CallError> {
+    let Some(Large { planned, maps }) = &changes.large else {
+        return Ok(changes.deletes.is_empty() && changes.inserts.is_empty());
+    };
+    let only_clears = maps.is_empty() && planned.deletes.is_empty() && planned.inserts.is_empty();
+    Ok(only_clears && count::are_empty(source, &planned.clears).await?)
+}
+
+/// Whether the facts beside the clears are no more than those of one entry.
+fn is_short(Large { planned, maps }: &Large, limits: &Limits) -> bool {
+    maps.is_empty() && Some(planned.deletes.len() + planned.inserts.len()) <= limits.entry_facts_max
+}
+
+fn refusal(error: QueryError) -> CallError {
+    match error {
+        // A term that no fact can hold has the same code whether it is computed or written.
+        QueryError::Limit(what) => CallError::never(Code::TooLarge, format!("the update is too large: {what}")),
+        error => error.into(),
+    }
+}

@@ -1,0 +1,190 @@
+//! Appends one entry, and asks for its verdict unless that is certain.
+
+use super::Writes;
+use super::verdict::{judge, verdict, wrong_epoch};
+use crate::version::resolve::reason_by;
+use beam_wire::command::{Stamp, Verdict};
+use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::{CallError, Code, Epoch, LogIndex, Retry, TransactionId, Version};
+use bytes::Bytes;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long the log may take to acknowledge an append. Without a quorum, writers get an error after this time.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// How long a part of a large transaction waits for the views.
+const PART_PACED_MAX: Duration = Duration::from_secs(5);
+
+/// Whether the writer waits until a view has judged its entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AwaitVerdict {
+    Always,
+    IfUncertain,
+}
+
+impl AwaitVerdict {
+    pub fn always_if(is_wanted: bool) -> AwaitVerdict {
+        if is_wanted { AwaitVerdict::Always } else { AwaitVerdict::IfUncertain }
+    }
+}
+
+/// What the verdict on an entry depends on, besides its id and its epoch.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum DependsOn {
+    /// The entry is a part, of which any copy will do.
+    Nothing,
+    /// The entry has read nothing. It commits unless the shapes have changed after `shapes_known_through`.
+    Shapes { read_index: LogIndex, shapes_known_through: LogIndex },
+    /// Only views know what its reads or its parts lead to.
+    Views,
+}
+
+/// An entry for the log.
+pub(super) struct Outgoing {
+    pub epoch: Epoch,
+    pub id: TransactionId,
+    pub body: Bytes,
+    pub depends_on: DependsOn,
+}
+
+/// What this node knows of an entry when the log has acknowledged it.
+#[derive(Clone, Copy, Debug)]
+struct Appended {
+    index: LogIndex,
+    /// The entry was sent to the log more than once.
+    is_resent: bool,
+    /// The last entry before it that may have changed the shapes.
+    newest_mark: LogIndex,
+    /// Views know ids for so many entries.
+    window: u64,
+}
+
+impl Writes {
+    /// The version of the entry, and its verdict; none if it is certainly committed.
+    pub(super) async fn append(
+        &self,
+        entry: Outgoing,
+        wait: AwaitVerdict,
+        deadline: Instant,
+    ) -> Result<(Version, Option<Verdict>), CallError> {
+        let Outgoing { epoch, id, body, depends_on } = entry;
+        let bytes = Stamp::strip(&body).len();
+        if bytes > BODY_BYTES_MAX {
+            let message = format!(
+                "the transaction has {bytes} bytes, but an entry of the log holds {BODY_BYTES_MAX} at most: split it into several transactions"
+            );
+            return Err(CallError::never(Code::TooLarge, message));
+        }
+
+        let now = self.env.now();
+        let until = reason_by(now, deadline).min(now + APPEND_TIMEOUT);
+        let receipt = self.appender.append_with_receipt(body, until).await?;
+        let version = receipt.version;
+        self.versions.saw_in_log(version);
+        if version.epoch != epoch {
+            // Every view rejects a transaction of an older epoch.
+            return Err(wrong_epoch(epoch, version));
+        }
+        // If a recovery has left these log nodes behind, the entry is lost. But earlier attempts with the same id may be in the log of the
+        // new epoch, so the outcome is unknown.
+        self.versions.check_epoch(version).map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
+
+        if wait == AwaitVerdict::IfUncertain
+            && self.versions.progress.is_known_from(epoch, id.born)
+            && let Some(window) = self.versions.window()
+        {
+            let appended = Appended {
+                index: version.index,
+                is_resent: receipt.is_resent,
+                newest_mark: receipt.newest_mark,
+                window,
+            };
+            if is_certain(id, depends_on, appended) {
+                return Ok((version, None));
+            }
+        }
+
+        let verdict = verdict(&self.sources.fanout, version, deadline).await.map_err(|error| {
+            // A retry with the same id finds this entry.
+            let message =
+                format!("the transaction is in the log at {version}, but no view returned its verdict: {error}");
+            CallError { code: Code::OutcomeUnknown, message, retry: Retry::Later { after_ms: 200 } }
+        })?;
+        Ok((version, Some(verdict)))
+    }
+
+    /// Appends a part of a large transaction, or a piece of one.
+    pub(crate) async fn append_part(
+        &self,
+        epoch: Epoch,
+        id: TransactionId,
+        body: Bytes,
+        wait: AwaitVerdict,
+        deadline: Instant,
+    ) -> Result<(Version, Option<Verdict>), CallError> {
+        self.format.check_takes_bulks().await?;
+        self.versions.hold_back(deadline).await?;
+        match self.append(Outgoing { epoch, id, body, depends_on: DependsOn::Nothing }, wait, deadline).await? {
+            // A part of a committed transaction keeps its own index. The last entry is then found to be the duplicate.
+            (version, Some(Verdict::Duplicate { .. })) => Ok((version, None)),
+            (version, Some(verdict)) => Ok((judge(version, verdict)?, Some(verdict))),
+            (version, None) => {
+                self.pace_part(version, deadline).await;
+                Ok((version, None))
+            }
+        }
+    }
+
+    /// Waits until a view has reached a part, because parts that wait in the log hold up all later entries. The part is in the log in
+    /// any case, so its writer goes on if no view answers.
+    async fn pace_part(&self, part: Version, deadline: Instant) {
+        let now = self.env.now();
+        let until = reason_by(now, deadline).min(now + PART_PACED_MAX);
+        if let Err(why) = verdict(&self.sources.fanout, part, until).await {
+            tracing::debug!("no view has reached the part at {part} yet: {why}");
+        }
+    }
+}
+
+/// Whether every view will commit an entry. A client that sends it again must ask for the verdict to learn where.
+fn is_certain(id: TransactionId, depends_on: DependsOn, appended: Appended) -> bool {
+    let Appended { index, is_resent, newest_mark, window } = appended;
+    let is_id_valid = id.born < index && index.0 - id.born.0 <= window;
+    match depends_on {
+        DependsOn::Nothing => is_id_valid,
+        // A transaction takes effect at its first copy, and only the verdict names that.
+        DependsOn::Shapes { read_index, shapes_known_through } => {
+            is_id_valid && !is_resent && read_index < index && newest_mark <= shapes_known_through
+        }
+        DependsOn::Views => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_blind_writes_with_a_known_id_are_certain() {
+        let blind =
+            |read, known| DependsOn::Shapes { read_index: LogIndex(read), shapes_known_through: LogIndex(known) };
+        let once = Appended { index: LogIndex(100), is_resent: false, newest_mark: LogIndex(20), window: 10 };
+        let twice = Appended { is_resent: true, ..once };
+        let cases = [
+            (90, blind(90, 20), once, true),
+            (89, blind(89, 20), once, false),
+            (100, blind(50, 20), once, false),
+            (99, blind(100, 20), once, false),
+            (99, blind(99, 19), once, false),
+            (99, blind(99, 20), twice, false),
+            (99, DependsOn::Nothing, twice, true),
+            (89, DependsOn::Nothing, once, false),
+            (99, DependsOn::Views, once, false),
+        ];
+        for (born, depends_on, appended, expected) in cases {
+            let id = TransactionId::new(LogIndex(born), 1);
+            assert_eq!(is_certain(id, depends_on, appended), expected, "{born}, {depends_on:?}, {appended:?}");
+        }
+    }
+}

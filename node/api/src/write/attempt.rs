@@ -1,0 +1,179 @@
+//! One attempt at a planned write: the stages in their order, up to the verdict.
+
+use super::append::{AwaitVerdict, DependsOn, Outgoing};
+use super::decide::{Attempts, Sent};
+use super::shapes::Known;
+use super::validate::Validation;
+use super::{Order, PlannedWrite, Writes};
+use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
+use beam_wire::{CallError, LogIndex, TransactionId, Version};
+use bytes::Bytes;
+use tokio::sync::MutexGuard;
+
+/// How a step of the retry loop has ended.
+pub(super) enum Ended {
+    /// There is nothing to write at this version.
+    Nothing(Version),
+    /// The route has noticed a conflict by itself.
+    Outdated,
+    /// The entry at this version commits, so no view was asked.
+    Certain(Version),
+    Judged(Sent, Version, Verdict),
+    /// The validation has failed.
+    Refused(CallError),
+}
+
+/// A planned write, and what its attempts have learnt.
+pub(super) struct Underway<'a> {
+    writes: &'a Writes,
+    order: Order<'a>,
+    write: PlannedWrite,
+    /// Whether the command format has stamps and fences.
+    pub has_stamps: bool,
+    /// The shapes in force.
+    known: Known,
+    /// The version of the write's last entry. The stages read no older one.
+    last_entry: Version,
+    /// False once the clears have proved too large or too slow to be expanded.
+    can_expand: bool,
+    validation: Validation,
+    turn: Option<MutexGuard<'a, ()>>,
+}
+
+impl<'a> Underway<'a> {
+    pub async fn begin(writes: &'a Writes, write: PlannedWrite, order: Order<'a>) -> Result<Underway<'a>, CallError> {
+        if write.is_bulk() {
+            writes.format.check_takes_bulks().await?;
+        }
+        let (known, has_stamps) = writes.shapes_for(&write, order.deadline).await?;
+        writes.yield_to_large(order.deadline).await;
+
+        let last_entry = Version { epoch: write.epoch, index: LogIndex(0) };
+        let validation = Validation::default();
+        Ok(Underway { writes, order, write, has_stamps, known, last_entry, can_expand: true, validation, turn: None })
+    }
+
+    /// Appends the write.
+    pub async fn attempt(&mut self, attempts: &Attempts) -> Result<Ended, CallError> {
+        if self.needs_validation() || !self.write.clears.is_empty() {
+            return Box::pin(self.through_stages(attempts)).await;
+        }
+        let is_blind = self.write.reads.paths.is_empty() && !self.write.is_bulk();
+        let depends_on = match is_blind {
+            true => DependsOn::Shapes { read_index: self.write.reads.index, shapes_known_through: self.known.through },
+            false => DependsOn::Views,
+        };
+        self.send(Sent::AsPlanned, self.write.body.clone(), depends_on).await
+    }
+
+    fn needs_validation(&self) -> bool {
+        self.write.changes_shapes || !self.known.allows_all()
+    }
+
+    async fn through_stages(&mut self, attempts: &Attempts) -> Result<Ended, CallError> {
+        let writes = self.writes;
+        let deadline = self.order.deadline;
+        let mut draft = self.write.draft(self.version_to_read(attempts).await?)?;
+        let mut is_wide = false;
+
+        let is_expanded = self.can_expand
+            && attempts.expands_clears()
+            && Box::pin(writes.expand_clears(&mut draft, self.needs_validation(), deadline)).await;
+        self.can_expand = is_expanded;
+
+        if self.needs_validation() {
+            is_wide = draft.is_large() || self.write.changes_shapes;
+            if is_wide && self.turn.is_none() {
+                self.turn = Some(writes.shapes.turn.lock().await);
+                if !is_expanded {
+                    draft.at = self.version_to_read(attempts).await?;
+                }
+            }
+            match Box::pin(self.validation.run(writes, &self.write, &draft, &self.known, deadline)).await {
+                Ok(reads) => draft.reads.extend(reads),
+                Err(error) if error.is_retryable() => return Err(error),
+                Err(error) => return Ok(Ended::Refused(error)),
+            }
+        }
+
+        is_wide |= Box::pin(writes.keep_system_graphs(&mut draft, deadline)).await?;
+
+        let sent = match is_wide {
+            _ if draft.reads.is_empty() => Sent::AsPlanned,
+            true => Sent::WithWideReads,
+            false => Sent::WithReads,
+        };
+        self.send(sent, draft.encode()?, DependsOn::Views).await
+    }
+
+    /// The newest version that this node has heard of, unless an entry of this write has just confirmed one.
+    async fn version_to_read(&self, attempts: &Attempts) -> Result<Version, CallError> {
+        if attempts.is_confirmed() {
+            return Ok(self.last_entry);
+        }
+        let newest = self.writes.newest_in(self.write.epoch, self.order.deadline).await?;
+        let at = newest.max(self.known.at).max(self.last_entry);
+        if self.write.reads.index <= at.index {
+            return Ok(at);
+        }
+        self.writes.versions.existing(Version { index: self.write.reads.index, ..at }, self.order.deadline).await
+    }
+
+    /// Appends an empty entry that cannot commit. Its verdict shows whether anything else stands against the write.
+    pub async fn probe(&mut self) -> Result<Ended, CallError> {
+        let PlannedWrite { epoch, id, reads, .. } = &self.write;
+        let empty = Builder::new().build(*epoch, *id, reads.index, reads.paths.clone());
+        self.send(Sent::Probe, Command::Transact(empty).encode(), DependsOn::Views).await
+    }
+
+    /// Lets other writers pause, and probes. If the mark is fenced off, another one has had the same effect.
+    pub async fn go_first(&mut self) -> Result<Ended, CallError> {
+        let Writes { env, shapes, .. } = self.writes;
+        let Version { epoch, index } = self.last_entry;
+        shapes.begin_to_yield(env.now());
+
+        let id = TransactionId::new(index, env.random_u128());
+        let empty = Command::Transact(Builder::new().build(epoch, id, index, Vec::new())).encode();
+        let body = self.stamped(Fence { checked_at: index, is_marked: true }, empty);
+        let mark = Outgoing { epoch, id, body, depends_on: DependsOn::Views };
+        self.writes.append(mark, AwaitVerdict::Always, self.order.deadline).await?;
+        self.probe().await
+    }
+
+    /// Goes on from a probe, up to which the reads of the route have held.
+    pub async fn resume(&mut self) -> Result<(), CallError> {
+        self.write.reads.index = self.last_entry.index;
+        self.known = self.writes.read_shapes(self.last_entry, self.order.deadline).await?;
+        Ok(())
+    }
+
+    /// The same for an entry that a mark has fenced off.
+    pub async fn resume_after_mark(&mut self) -> Result<(), CallError> {
+        self.write.reads.index = self.last_entry.index;
+        self.has_stamps = true;
+        self.known = self.writes.after_fence(&self.known, self.last_entry, self.order.deadline).await?;
+        self.writes.yield_to_large(self.order.deadline).await;
+        Ok(())
+    }
+
+    async fn send(&mut self, sent: Sent, body: Bytes, depends_on: DependsOn) -> Result<Ended, CallError> {
+        let fence = match sent {
+            Sent::Probe => Fence::NEVER,
+            _ => Fence { checked_at: self.known.at.index, is_marked: self.write.changes_shapes },
+        };
+        let entry =
+            Outgoing { epoch: self.write.epoch, id: self.write.id, body: self.stamped(fence, body), depends_on };
+        let (version, verdict) = self.writes.append(entry, self.order.wait, self.order.deadline).await?;
+
+        self.last_entry = version;
+        if verdict.is_none_or(|verdict| verdict == Verdict::Committed) && !fence.is_marked {
+            self.writes.shapes.passed(&self.known, version, self.writes.env.now());
+        }
+        Ok(verdict.map_or(Ended::Certain(version), |verdict| Ended::Judged(sent, version, verdict)))
+    }
+
+    /// The log sets the time of the stamp.
+    fn stamped(&self, fence: Fence, body: Bytes) -> Bytes {
+        if self.has_stamps { Stamp::untimed(self.order.sender.writer.clone()).put_with(fence, &body) } else { body }
+    }
+}

@@ -1,0 +1,96 @@
+//! The one pipeline through which every write commits.
+//!
+//! A [`Route`] makes a [`PlannedWrite`]: from a client's encoded transaction, from an update, or from a revert.
+//! [`Writes::commit`] then takes it through these stages:
+//!
+//! 1. [`authorize`]: only admins write the settings and the shapes.
+//! 2. Expand [`clears`]: replacing a graph becomes the deletes and inserts in which its two states differ.
+//! 3. [`validate`]: the result must conform to the [`shapes`].
+//! 4. [`keep`] the system graphs through a clear of all graphs, unless the command [`format`] does that.
+//! 5. Encode. A write that needs none of the stages 2 to 4 keeps the bytes in which it came.
+//! 6. [`append`] the entry.
+//! 7. Judge its [`verdict`].
+//!
+//! Stages 2 to 4 read one version, and add what they have read to the read set. So their work holds at the commit, or
+//! the entry has a conflict. [`decide`] says what follows a verdict, without I/O, and [`run`] has the only retry loop.
+//! All attempts have one id, so at most one of them commits.
+//!
+//! Facts that do not fit into the entry go ahead of it as [`parts`], which change nothing by themselves.
+
+mod append;
+mod attempt;
+mod authorize;
+mod clears;
+mod committed;
+mod decide;
+mod format;
+mod keep;
+mod parts;
+mod planned;
+mod run;
+mod shapes;
+mod validate;
+pub(crate) mod verdict;
+
+pub(crate) use append::AwaitVerdict;
+pub(crate) use authorize::SettingsWrite;
+pub(crate) use clears::whole_graphs;
+pub(crate) use decide::Replan;
+pub(crate) use parts::{Collected, Parts};
+pub(crate) use planned::PlannedWrite;
+pub(crate) use run::{Order, Plan, Route, Written};
+
+use crate::admit::Limit;
+use crate::settings::Settings;
+use crate::source::Sources;
+use crate::version::Versions;
+use beam_remote::log::{Appender, RemoteLog};
+use beam_wire::command::Writer;
+use beam_wire::env::Env;
+use beam_wire::{ClientRole, Identity, Name};
+use format::FormatInForce;
+use shapes::ShapesInForce;
+use std::sync::Arc;
+
+/// What writes need: the log to append to and to search, and views for facts and verdicts.
+pub(crate) struct Writes {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub format: FormatInForce,
+    settings: Arc<Settings>,
+    sources: Arc<Sources>,
+    appender: Appender,
+    log: RemoteLog,
+    searches: Limit,
+    shapes: ShapesInForce,
+}
+
+impl Writes {
+    pub fn new(env: &Env, versions: Arc<Versions>, settings: Arc<Settings>, log: RemoteLog) -> Writes {
+        Writes {
+            env: env.clone(),
+            versions,
+            format: FormatInForce::new(env, settings.sources.views.clone()),
+            sources: settings.sources.clone(),
+            settings,
+            appender: log.appender(),
+            log,
+            searches: committed::limit(),
+            shapes: ShapesInForce::default(),
+        }
+    }
+}
+
+/// The client that sends a write.
+pub(crate) struct Sender {
+    pub writer: Writer,
+    pub is_admin: bool,
+}
+
+impl Sender {
+    /// `user` is the one for whom the client says it writes.
+    pub fn new(client: &Identity, user: Option<Name>) -> Sender {
+        let is_admin = client.client_role() == Some(ClientRole::Admin);
+        Sender { writer: Writer { client: client.name().clone(), user }, is_admin }
+    }
+}

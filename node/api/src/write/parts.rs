@@ -1,0 +1,234 @@
+//! Collects the facts of a write of any size, and reads the parts of a transaction back from the log.
+//!
+//! Many facts leave for the log part by part, so they are never in memory all at once. If this node fails before the
+//! last entry, or the transaction has a conflict, its parts expire in the log.
+
+use super::verdict::too_large;
+use super::{AwaitVerdict, PlannedWrite, SettingsWrite, Writes};
+use beam_engine::{Change, Source};
+use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBuilder, Transact};
+use beam_wire::env::Size;
+use beam_wire::fact::GraphPattern;
+use beam_wire::message::log::{BODY_BYTES_MAX, Entry};
+use beam_wire::settings::RESERVED;
+use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Term, TermId, TransactionId, Version};
+use futures::future::BoxFuture;
+use futures::stream::{FuturesOrdered, StreamExt};
+use std::collections::HashMap;
+use tokio::time::Instant;
+
+/// Parts that wait for the log: 4 MB.
+const PARTS_IN_FLIGHT: usize = 4;
+/// Facts of this size fit into the entry that commits them, beside its read set, its clears and a receipt.
+const INLINE_BYTES_MAX: usize = BODY_BYTES_MAX - (128 << 10);
+
+/// The facts of a write, while they are collected.
+pub(crate) struct Parts<'a> {
+    writes: &'a Writes,
+    id: TransactionId,
+    /// A version that has the terms of all facts that are added without them.
+    read: Version,
+    deadline: Instant,
+    builder: PartBuilder,
+    appending: FuturesOrdered<BoxFuture<'a, Result<Vec<LogIndex>, CallError>>>,
+    collected: Collected,
+}
+
+/// All facts of a write.
+#[derive(Default)]
+pub(crate) struct Collected {
+    /// The facts for the entry that commits the write.
+    pub(super) inline: Builder,
+    /// The entries of the parts.
+    pub(super) parts: Vec<Vec<LogIndex>>,
+    pub inserts: u64,
+    pub deletes: u64,
+    settings: SettingsWrite,
+    changes_shapes: bool,
+}
+
+impl Collected {
+    /// The write that clears some graphs, and then changes these facts. `transact` adds its id and its reads.
+    pub fn into_write(
+        self,
+        clears: Vec<GraphPattern>,
+        transact: impl FnOnce(Builder) -> Transact,
+    ) -> Result<PlannedWrite, CallError> {
+        let mut write = PlannedWrite::new(Bulk { transact: transact(self.inline), clears, parts: self.parts })?;
+        write.settings = write.settings.max(self.settings);
+        write.changes_shapes |= self.changes_shapes;
+        Ok(write)
+    }
+}
+
+impl<'a> Parts<'a> {
+    pub fn new(writes: &'a Writes, id: TransactionId, read: Version, deadline: Instant) -> Parts<'a> {
+        Parts {
+            writes,
+            id,
+            read,
+            deadline,
+            builder: PartBuilder::new(),
+            appending: FuturesOrdered::new(),
+            collected: Collected::default(),
+        }
+    }
+
+    /// Adds a fact to insert or to delete. `term` returns the terms that the database may not have.
+    pub async fn add<'t>(
+        &mut self,
+        change: Change,
+        fact: &Fact,
+        term: impl Fn(&TermId) -> Option<&'t Term>,
+    ) -> Result<(), CallError> {
+        let collected = &mut self.collected;
+        match change {
+            Change::Insert => collected.inserts += 1,
+            Change::Delete => collected.deletes += 1,
+        }
+        if RESERVED.is_system(&fact.graph) {
+            let write = if change == Change::Insert { SettingsWrite::of_insert(fact) } else { SettingsWrite::Deletes };
+            collected.settings = collected.settings.max(write);
+            collected.changes_shapes |= fact.graph == RESERVED.shapes;
+        }
+
+        self.builder.add(change == Change::Insert, fact, term);
+        let is_full = self.writes.env.sizes().is_reached(Size::PartBytes, self.builder.bytes());
+        if is_full { self.send().await } else { Ok(()) }
+    }
+
+    /// Awaits the next facts. Parts on their way advance only while this or another method is awaited.
+    pub async fn meanwhile<T>(&mut self, next: impl Future<Output = T>) -> Result<T, CallError> {
+        let mut next = std::pin::pin!(next);
+        loop {
+            tokio::select! {
+                biased;
+                Some(entries) = self.appending.next() => self.collected.parts.push(entries?),
+                next = &mut next => return Ok(next),
+            }
+        }
+    }
+
+    /// A few facts need no part, which saves a round trip to the log and a checkpoint in each view.
+    pub async fn finish(mut self) -> Result<Collected, CallError> {
+        match Box::pin(self.as_inline()).await? {
+            Some(inline) => Ok(Collected { inline, ..self.collected }),
+            None => Ok(Collected { parts: self.send_rest().await?, ..self.collected }),
+        }
+    }
+
+    /// Appends what is left, and returns the entries of all parts.
+    pub(super) async fn send_rest(&mut self) -> Result<Vec<Vec<LogIndex>>, CallError> {
+        if !self.builder.is_empty() {
+            self.send().await?;
+        }
+        while !self.appending.is_empty() {
+            self.received().await?;
+        }
+        Ok(std::mem::take(&mut self.collected.parts))
+    }
+
+    /// All facts with their terms; none if they need a part.
+    async fn as_inline(&mut self) -> Result<Option<Builder>, CallError> {
+        let has_parts = !self.appending.is_empty() || !self.collected.parts.is_empty();
+        let are_many = self.writes.env.sizes().is_exceeded(Size::EntryFacts, self.builder.len());
+        if has_parts || are_many || self.builder.bytes() > INLINE_BYTES_MAX {
+            return Ok(None);
+        }
+        let part = self.builder.clone().build(self.id);
+        let source = self.writes.sources.at(self.read, self.deadline);
+        let found = source.terms_within(part.known.clone(), INLINE_BYTES_MAX).await?;
+        Ok(found.and_then(|found| with_terms(&part, &found.into_iter().collect())))
+    }
+
+    /// Appends the current part. Waits while too many are on their way.
+    async fn send(&mut self) -> Result<(), CallError> {
+        let part = std::mem::take(&mut self.builder).build(self.id);
+        part.check_size().map_err(too_large)?;
+        let bodies = part.into_bodies();
+
+        let Parts { writes, id, read, deadline, .. } = *self;
+        self.appending.push_back(Box::pin(async move {
+            let mut entries = Vec::new();
+            for body in bodies {
+                let (version, _) =
+                    writes.append_part(read.epoch, id, body, AwaitVerdict::IfUncertain, deadline).await?;
+                entries.push(version.index);
+            }
+            Ok(entries)
+        }));
+        while self.appending.len() >= PARTS_IN_FLIGHT {
+            self.received().await?;
+        }
+        Ok(())
+    }
+
+    async fn received(&mut self) -> Result<(), CallError> {
+        if let Some(entries) = self.appending.next().await {
+            self.collected.parts.push(entries?);
+        }
+        Ok(())
+    }
+}
+
+/// The facts of a part, given the terms that it has only as ids. None if they do not fit into an entry like that.
+fn with_terms(part: &Part, known: &HashMap<TermId, Term>) -> Option<Builder> {
+    // Each fact gets copies of its terms for a moment, and thousands may share a long one.
+    const COPIED_BYTES_MAX: usize = 16 * INLINE_BYTES_MAX;
+
+    let table: Vec<&Term> =
+        part.terms.iter().map(Some).chain(part.known.iter().map(|id| known.get(id))).collect::<Option<_>>()?;
+    let term = |position: u32| table[position as usize].clone();
+    let mut builder = Builder::new();
+    let mut copied_bytes = 0;
+    for (change, facts) in [(Change::Delete, &part.deletes), (Change::Insert, &part.inserts)] {
+        let add = if change == Change::Insert { Builder::insert } else { Builder::delete };
+        for fact in facts {
+            let triple = [fact.subject, fact.predicate, fact.object].map(term);
+            let graph = fact.graph.map(term);
+            copied_bytes += Builder::bytes_of(&triple, graph.as_ref());
+            add(&mut builder, triple, graph).ok()?;
+            if copied_bytes > COPIED_BYTES_MAX || builder.bytes() > INLINE_BYTES_MAX {
+                return None;
+            }
+        }
+    }
+    Some(builder)
+}
+
+impl Writes {
+    /// The part in these entries of the log, with the ids of its terms. None if they hold no valid part.
+    pub(super) async fn read_part(
+        &self,
+        epoch: Epoch,
+        entries: &[LogIndex],
+    ) -> Result<Option<(Part, Vec<TermId>)>, CallError> {
+        let mut joined = Vec::new();
+        for index in entries {
+            if joined.len() <= JOINED_BYTES_MAX {
+                joined.extend(self.piece_at(epoch, *index).await?);
+            }
+        }
+        Ok(match Command::decode_with_ids(&joined) {
+            Ok((Command::Part(part), ids)) => Some((part, ids)),
+            _ => None,
+        })
+    }
+
+    /// The bytes of a piece, or the body of any other entry.
+    async fn piece_at(&self, epoch: Epoch, index: LogIndex) -> Result<Vec<u8>, CallError> {
+        let mut reader = self.log.read(Some(epoch), index, true);
+        while let Some(frame) = reader.next().await? {
+            let Some(entry) = index.0.checked_sub(frame.first.0).and_then(|i| frame.entries.get(i as usize)) else {
+                continue;
+            };
+            let Entry::Data { body, .. } = entry else { return Ok(Vec::new()) };
+            return Ok(if let Ok(Command::Piece(piece)) = Command::decode(body) {
+                piece.bytes.into()
+            } else {
+                body.to_vec()
+            });
+        }
+        Err(CallError::elsewhere(Code::Unavailable, format!("a log node ended the stream before entry {index}")))
+    }
+}

@@ -1,0 +1,175 @@
+//! The retry loop of all writes. It does what [`super::decide`] says.
+
+use super::append::AwaitVerdict;
+use super::attempt::{Ended, Underway};
+use super::decide::{Attempts, Event, Next, Replan};
+use super::verdict::judge;
+use super::{PlannedWrite, Sender, Writes};
+use crate::version::resolve::reason_by;
+use beam_wire::command::Verdict;
+use beam_wire::resilience::Backoff;
+use beam_wire::{CallError, Code, Version};
+use futures::future::BoxFuture;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The pause before the next attempt after a conflict.
+const AFTER_CONFLICT: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(640));
+/// The pause after a change of epoch: the views need that long to learn of it.
+const EPOCH_PAUSE: Duration = Duration::from_millis(500);
+
+/// A way in which writes reach an api node.
+pub(crate) trait Route: Send {
+    /// Plans the write. It is called again after a conflict, as [`Order::replan`] allows.
+    fn plan(&mut self) -> BoxFuture<'_, Result<Plan, CallError>>;
+
+    /// A new epoch has begun during the first plan. Returns whether the route can plan again in that.
+    fn cross_epochs(&mut self) -> bool {
+        false
+    }
+}
+
+/// What a route has planned.
+pub(crate) enum Plan {
+    Write(PlannedWrite),
+    /// There is nothing to write at this version.
+    Nothing(Version),
+    /// What the route has read was changed while it planned.
+    Outdated,
+}
+
+/// For whom a write is committed, and how.
+#[derive(Clone, Copy)]
+pub(crate) struct Order<'a> {
+    pub sender: &'a Sender,
+    pub wait: AwaitVerdict,
+    pub replan: Replan,
+    pub deadline: Instant,
+}
+
+/// A write that has succeeded.
+pub(crate) struct Written {
+    /// The version at which it took effect, or at which there was nothing to write.
+    pub version: Version,
+    /// None unless a view was asked.
+    pub verdict: Option<Verdict>,
+    /// The number of plans; 0 if there was nothing to write.
+    pub plans: u32,
+}
+
+/// One write on its way through the loop.
+struct Run<'a> {
+    writes: &'a Writes,
+    route: &'a mut dyn Route,
+    order: Order<'a>,
+    plans: u32,
+    attempts: Attempts,
+    /// The current plan.
+    underway: Option<Underway<'a>>,
+}
+
+impl Writes {
+    /// Commits what a route plans.
+    pub(crate) async fn commit(&self, route: &mut dyn Route, order: Order<'_>) -> Result<Written, CallError> {
+        self.versions.hold_back(order.deadline).await?;
+
+        let mut run = Run { writes: self, route, order, plans: 0, attempts: Attempts::default(), underway: None };
+        let mut pause = AFTER_CONFLICT;
+        let mut next = Next::Replan;
+        loop {
+            let began = self.env.now();
+            let ended = run.step(next).await;
+            let (event, outcome) = run.interpret(ended);
+            next = event.map_or(Next::Finish, |event| run.attempts.next(event));
+
+            match (next, outcome) {
+                (Next::Finish, Err(error))
+                    if error.code == Code::WrongEpoch && run.plans == 1 && run.route.cross_epochs() =>
+                {
+                    tracing::info!("retrying a write in the new epoch: {error}");
+                    self.env.sleep(EPOCH_PAUSE).await;
+                    next = Next::Replan;
+                }
+                (Next::Finish, outcome) => return outcome,
+                (Next::Replan | Next::Retry, _) => {
+                    let wait = pause.scattered(|n| self.env.random_below(n));
+                    // An attempt that the deadline cuts off would leave the outcome unknown.
+                    let now = self.env.now();
+                    if now + wait + 2 * (now - began) >= reason_by(now, order.deadline) {
+                        return Err(run.out_of_time());
+                    }
+                    self.env.sleep(wait).await;
+                }
+                _ => {}
+            }
+        }
+    }
+}
+
+impl Run<'_> {
+    async fn step(&mut self, next: Next) -> Result<Ended, CallError> {
+        if next == Next::Replan {
+            self.underway = None;
+            self.plans += 1;
+            self.attempts = Attempts::of_plan(self.plans, self.order.replan);
+            let write = match self.route.plan().await? {
+                Plan::Write(write) => write,
+                Plan::Nothing(version) => return Ok(Ended::Nothing(version)),
+                Plan::Outdated => return Ok(Ended::Outdated),
+            };
+            self.writes.authorize(write.settings, self.order.sender).await?;
+            self.attempts = self.attempts.with_reads(!write.reads.paths.is_empty());
+            self.underway = Some(Underway::begin(self.writes, write, self.order).await?);
+        }
+
+        let underway = self.underway.as_mut().expect("the first step plans");
+        match next {
+            Next::Probe => return Box::pin(underway.probe()).await,
+            Next::GoFirst => return Box::pin(underway.go_first()).await,
+            Next::Resume => Box::pin(underway.resume()).await?,
+            Next::Yield => Box::pin(underway.resume_after_mark()).await?,
+            Next::Replan | Next::Retry => {}
+            Next::Finish => unreachable!("the loop has ended"),
+        }
+        self.attempts = self.attempts.with_fences(underway.has_stamps);
+        underway.attempt(&self.attempts).await
+    }
+
+    /// The event to decide on, if there is one, and the outcome of the write if nothing follows.
+    fn interpret(&self, ended: Result<Ended, CallError>) -> (Option<Event>, Result<Written, CallError>) {
+        let plans = self.plans;
+        match ended {
+            Ok(Ended::Nothing(version)) => (None, Ok(Written { version, verdict: None, plans: 0 })),
+            Ok(Ended::Certain(version)) => (None, Ok(Written { version, verdict: None, plans })),
+            Ok(Ended::Judged(sent, at, verdict)) => {
+                let written = judge(at, verdict).map(|version| Written { version, verdict: Some(verdict), plans });
+                (Some(Event::Judged(sent, verdict)), written)
+            }
+            Ok(Ended::Refused(error)) => (Some(Event::Refused), Err(error)),
+            Ok(Ended::Outdated) => {
+                let message = format!("other writers changed the same values during each of {plans} attempts");
+                (Some(Event::Outdated), Err(CallError::never(Code::Conflict, message)))
+            }
+            // The first plan was made in time, so the conflicts are the cause.
+            Err(error) if error.code == Code::Deadline && error.is_unwritten() && plans > 1 => {
+                (None, Err(self.out_of_time()))
+            }
+            Err(error) => (None, Err(error)),
+        }
+    }
+
+    fn out_of_time(&self) -> CallError {
+        match self.order.replan {
+            // To the caller, a conflict would mean that its own reads are outdated, and that no other copy can commit.
+            Replan::Never => {
+                let message = "the write was not validated and committed in time: allow it a longer timeout";
+                CallError::later(Code::Deadline, 500, message)
+            }
+            Replan::UpTo(_) | Replan::UntilDeadline => {
+                let message = "the write had a conflict in each attempt, because other writers keep changing what it \
+                               reads. Let it read less, or send it again later";
+                CallError::later(Code::Conflict, 100, message)
+            }
+        }
+    }
+}

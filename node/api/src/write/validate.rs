@@ -1,0 +1,109 @@
+//! The stage that validates a write with the shapes, or the data with the shapes that a write brings.
+//!
+//! After a conflict, a large write validates only what has changed since its last attempt.
+
+use super::planned::Draft;
+use super::shapes::Known;
+use super::{PlannedWrite, Writes};
+use crate::version::resolve::reason_by;
+use beam_engine::{Affected, QueryError, Source, Write};
+use beam_wire::command::{AccessPath, Bulk};
+use beam_wire::fact::GraphPattern;
+use beam_wire::message::view::{GraphChoice, Span};
+use beam_wire::probe::{Bug, is_planted};
+use beam_wire::{CallError, LogIndex, Range, Version};
+use futures::TryStreamExt;
+use tokio::time::Instant;
+
+/// What the validations of one plan remember.
+#[derive(Default)]
+pub(super) struct Validation {
+    /// All changes of the write as it was planned.
+    changes: Option<Box<Write>>,
+    /// The version and the shapes with which the write has last conformed.
+    conformed: Option<Known>,
+}
+
+impl Validation {
+    /// Returns the access paths on which the result depends.
+    pub async fn run(
+        &mut self,
+        writes: &Writes,
+        write: &PlannedWrite,
+        draft: &Draft,
+        known: &Known,
+        deadline: Instant,
+    ) -> Result<Vec<u64>, CallError> {
+        let at = draft.at;
+        let deadline = reason_by(writes.env.now(), deadline);
+        let changes = match self.changes.take() {
+            Some(changes) => changes,
+            None => Box::new(writes.changes_of(&draft.command, deadline).await?),
+        };
+        // The expansion of a clear differs from one attempt to the next.
+        let is_as_planned = draft.command.clears == write.clears;
+        let changes = if is_as_planned { &*self.changes.insert(changes) } else { &changes };
+
+        let _admitted = writes.versions.admit_for(at, None, deadline).await?;
+        let after = match write.changes_shapes || changes.has_shape_facts() {
+            true => writes.shapes_after(changes, at, deadline).await?,
+            false => Known { at, ..known.clone() },
+        };
+        // A client could name the parts in which an earlier attempt has kept the shapes of that time.
+        if !write.changes_shapes && after.facts != known.facts {
+            return Err(QueryError::writes_shapes().into());
+        }
+        let shapes = after.shapes.clone()?;
+
+        let is_large = draft.is_large() || write.changes_shapes;
+        let earlier =
+            self.conformed.as_ref().filter(|earlier| is_large && earlier.facts == after.facts && !shapes.is_empty());
+        let affected = match earlier {
+            Some(earlier) => writes.changes_between(earlier.at.index, at, deadline).await?,
+            None if write.changes_shapes => Affected::All,
+            None => changes.affected(),
+        };
+        let source = &writes.sources.at(at, deadline);
+        let mut reads = changes.validate(&shapes, &affected, source, writes.limits(deadline), &writes.env).await?;
+        if earlier.is_some() {
+            reads = vec![AccessPath::Everything.hash()];
+        }
+        self.conformed = Some(after);
+
+        // No stored fact is left after a clear of all graphs, so none can change the result.
+        if write.clears.contains(&GraphPattern::Any) || is_planted(Bug::ValidationReadsLost) {
+            reads.clear();
+        }
+        Ok(reads)
+    }
+}
+
+impl Writes {
+    /// Collects a transaction's inserts and deletes, and reads its parts back from the log. An entry that is no valid
+    /// part is skipped, because views will reject the transaction.
+    async fn changes_of(&self, command: &Bulk, deadline: Instant) -> Result<Write, CallError> {
+        let Bulk { transact, clears, parts } = command;
+        let mut write = Write::clearing(clears, &self.limits(deadline));
+        write.add(&transact.terms, &transact.term_ids(), &transact.deletes, &transact.inserts)?;
+        for entries in parts {
+            if let Some((part, ids)) = self.read_part(transact.epoch, entries).await? {
+                write.add(&part.terms, &ids, &part.deletes, &part.inserts)?;
+            }
+        }
+        Ok(write)
+    }
+
+    async fn changes_between(&self, after: LogIndex, at: Version, deadline: Instant) -> Result<Affected, CallError> {
+        let sources = &self.sources;
+        let span = Span { after, at, range: Range::ALL, graphs: GraphChoice::All, subjects: None };
+        let mut pages = sources.fanout.difference(span, None, deadline.saturating_duration_since(self.env.now()));
+        let mut facts = Vec::new();
+        while let Some(page) = pages.try_next().await? {
+            facts.extend(page.iter().map(|change| change.fact));
+            if facts.len() > sources.limits.facts_max {
+                return Ok(Affected::All);
+            }
+        }
+        Ok(Affected::By(facts))
+    }
+}

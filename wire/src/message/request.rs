@@ -1,0 +1,273 @@
+//! The requests that have [tagged options](super::tagged). A new option is one more line here.
+
+use super::api::{CountedOutcome, QueryReply, TransactReply};
+use super::condition::Condition;
+use super::contain::QueryText;
+use super::fragment::{FragmentOptions, FragmentRows};
+use super::query::{AdjacencyLists, Piece, QueryPlan, ResultChunk, Traversal, Wanted};
+use super::scope::Scope;
+use super::tagged::{Tagged, calls_with_options, options};
+use super::view::TermsChunk;
+use super::{Call, Kind};
+use crate::{Name, Position, Range, Term, TermId, TransactionId, Version, codec};
+use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
+
+calls_with_options! {
+    ApiEvaluate: ApiEvaluate + QueryOptions -> QueryReply;
+    ApiPlan: ApiPlan + QueryOptions -> QueryPlan;
+    ApiModify: ApiModify + UpdateOptions -> CountedOutcome;
+    ApiTransact: TransactRequest + TransactOptions -> TransactReply;
+    ViewEvaluate: ViewEvaluate + QueryOptions -> ResultChunk;
+    ViewTraverse: TraverseRequest + TraverseOptions -> AdjacencyLists;
+    ViewTerms: TermsRequest + TermsOptions -> TermsChunk;
+}
+
+/// Work that reads one version and streams its result. All kinds of it have the same limits, rights and hedges.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum QueryBody {
+    /// SPARQL 1.1 Query: SELECT, ASK, CONSTRUCT or DESCRIBE.
+    Sparql(String),
+    /// The result is a SHACL report.
+    Validate(Validation),
+    /// As `Validate`, with the shapes in the template of a CONSTRUCT, and the graph in its FROM.
+    ValidateTemplate(String),
+    /// The result lists the axioms that inference ignores.
+    CheckAxioms,
+}
+
+impl QueryBody {
+    /// What lists of running and of quarantined queries show.
+    pub fn label(&self) -> &str {
+        match self {
+            QueryBody::Sparql(text) | QueryBody::ValidateTemplate(text) => text,
+            QueryBody::Validate(_) => "(validation with SHACL)",
+            QueryBody::CheckAxioms => "(check of the axioms)",
+        }
+    }
+
+    /// The part that may be long: the text, or the shapes.
+    pub fn content(&self) -> &[u8] {
+        match self {
+            QueryBody::Sparql(text) | QueryBody::ValidateTemplate(text) => text.as_bytes(),
+            QueryBody::Validate(validation) => &validation.shapes,
+            QueryBody::CheckAxioms => &[],
+        }
+    }
+}
+
+/// SHACL shapes, and the graph to validate with them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Validation {
+    /// Encoded triples, one after the other. They are decoded only within the memory limit of their request.
+    pub shapes: Bytes,
+    /// The IRI of the graph; none for the default graph of the request.
+    pub graph: Option<String>,
+}
+
+impl Validation {
+    /// Encodes the shapes.
+    pub fn new(triples: &[[Term; 3]], graph: Option<String>) -> Validation {
+        let mut shapes = BytesMut::new();
+        triples.iter().for_each(|triple| codec::append(triple, &mut shapes));
+        Validation { shapes: shapes.freeze(), graph }
+    }
+
+    /// The triples of the shapes, up to the first malformed one.
+    pub fn triples(&self) -> impl Iterator<Item = Result<[Term; 3], codec::DecodeError>> {
+        let mut rest = &self.shapes[..];
+        std::iter::from_fn(move || {
+            if rest.is_empty() {
+                return None;
+            }
+            let taken = codec::take(rest);
+            rest = taken.as_ref().map_or(&[], |(_, rest)| *rest);
+            Some(taken.map(|(triple, _)| triple))
+        })
+    }
+}
+
+options! {
+    /// The options of a query. An api node passes them on to a view that runs the whole query.
+    pub struct QueryOptions {
+        /// The base for relative IRIs.
+        1 required base_iri: Option<String>,
+        /// What the request sees and may use.
+        2 required scope: Scope,
+        /// Whether all graphs together are the default graph; none for the setting of the database.
+        3 required union_default_graph: Option<bool>,
+        /// Whether the request sees inferred facts; none for the setting of the database.
+        4 required infer: Option<bool>,
+        /// The user for whom the client acts. The requests of one user get only a share of an api node.
+        5 ignorable tenant: Option<Name>,
+        /// SERVICE and LOAD may call the URLs that the operator has listed.
+        6 ignorable federates: bool,
+        /// The replies include the read set.
+        7 required in_transaction: bool,
+    }
+}
+
+/// Runs a query. The first reply is a head; rows or triples follow, then a summary.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiEvaluate {
+    /// What to run.
+    pub body: QueryBody,
+    /// The version to read.
+    pub position: Position,
+    /// Its options.
+    #[serde(skip)]
+    pub options: QueryOptions,
+}
+
+/// Asks for the plan of a query.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiPlan {
+    /// What to plan.
+    pub body: QueryBody,
+    /// The version to read.
+    pub position: Position,
+    /// Whether to run and measure the query.
+    pub analyze: bool,
+    /// Its options.
+    #[serde(skip)]
+    pub options: QueryOptions,
+}
+
+/// Runs a whole query on a view that holds all ranges. The replies are the first page of its result.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewEvaluate {
+    /// What to run.
+    pub body: QueryBody,
+    /// The version to read.
+    pub at: Version,
+    /// What is returned.
+    pub wanted: Wanted,
+    /// Every replica must return the same rows in the same order.
+    pub repeatable: bool,
+    /// Its options.
+    #[serde(skip)]
+    pub options: QueryOptions,
+}
+
+options! {
+    /// The options of an update.
+    pub struct UpdateOptions {
+        /// The base for relative IRIs.
+        1 required base_iri: Option<String>,
+        /// What the request sees and may use.
+        2 required scope: Scope,
+        /// Whether all graphs together are the default graph; none for the setting of the database.
+        3 required union_default_graph: Option<bool>,
+        /// Whether the request sees inferred facts; none for the setting of the database.
+        4 required infer: Option<bool>,
+        /// The user for whom the client acts. The requests of one user get only a share of an api node.
+        5 ignorable tenant: Option<Name>,
+        /// SERVICE and LOAD may call the URLs that the operator has listed.
+        6 ignorable federates: bool,
+        /// The update reads this version or a newer one.
+        7 required at_least: Option<Version>,
+        /// The reply says how many facts have changed.
+        8 ignorable counted: bool,
+        /// The update may not write the settings or the shapes, even if the client is an admin.
+        9 required protects_settings: bool,
+        /// What must be unchanged for the update to be committed.
+        10 required condition: Option<Condition>,
+    }
+}
+
+/// A SPARQL update: one transaction, however many operations it has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiModify {
+    /// SPARQL 1.1 Update.
+    pub sparql: String,
+    /// The idempotency key: however often the call is sent, the update is committed at most once.
+    pub id: TransactionId,
+    /// Its options.
+    #[serde(skip)]
+    pub options: UpdateOptions,
+}
+
+options! {
+    /// The options of an encoded transaction.
+    pub struct TransactOptions {
+        /// The user whom the history names as the writer.
+        1 ignorable user: Option<Name>,
+    }
+}
+
+/// A transaction that the client has encoded, or a part of one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TransactRequest {
+    /// The encoded command.
+    pub command: Bytes,
+    /// Whether to wait for the verdict even if it is known in advance.
+    pub wait: bool,
+    /// Its options.
+    #[serde(skip)]
+    pub options: TransactOptions,
+}
+
+/// Runs a fragment of a query on a range of subjects or objects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FragmentRequest {
+    /// The version to read.
+    pub at: Version,
+    /// Only centres at these points.
+    pub range: Range,
+    /// What to run.
+    pub fragment: Piece,
+    /// The request that the view holds responsible if it ends.
+    pub query: QueryText,
+    /// That request's limit of memory, which binds each of its fragments.
+    pub memory_bytes: u64,
+    /// Which rows are wanted.
+    pub wanted: FragmentOptions,
+}
+
+impl Call for FragmentRequest {
+    const KIND: Kind = Kind::ViewFragment;
+    type Item = ();
+    type Reply = FragmentRows;
+}
+
+options! {
+    /// The options of a traversal.
+    pub struct TraverseOptions {
+        /// These graphs are merged, and replace the graph of the traversal. The id of the union stands for all named ones.
+        1 required graphs: Option<Vec<TermId>>,
+    }
+}
+
+/// Follows facts from node to node, as far as the view holds the nodes that it reaches. The view may stop at any node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TraverseRequest {
+    /// The version to read.
+    pub at: Version,
+    /// The first nodes are at these points of the subject and the object space.
+    pub range: Range,
+    /// What is followed.
+    pub traversal: Traversal,
+    /// Its options.
+    #[serde(skip)]
+    pub options: TraverseOptions,
+}
+
+options! {
+    /// The options of a look-up of terms.
+    pub struct TermsOptions {
+        /// In place of each term comes its language, as a string. That is empty if the term has none.
+        1 required languages_only: bool,
+    }
+}
+
+/// Looks up terms by their ids.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TermsRequest {
+    /// The view waits until it has applied this version.
+    pub at: Version,
+    /// At most [`KEYS_MAX`](super::view::KEYS_MAX).
+    pub ids: Vec<TermId>,
+    /// Its options.
+    #[serde(skip)]
+    pub options: TermsOptions,
+}

@@ -1,0 +1,236 @@
+//! Turns a request into one that its peer supports.
+//!
+//! Options are taken apart without `..`, so a new one does not compile until it is translated, dropped or refused here.
+
+use super::Translated;
+use super::{axioms_text, validation_text};
+use crate::message::Kind;
+use crate::message::api::{
+    ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiWatch, ApiWatchFrom, CountedOutcome, WatchReply, Watched,
+};
+use crate::message::backup::{ApiBackups, Backups, LogBackupNote, LogBackups};
+use crate::message::fragment::ViewLanguages;
+use crate::message::history::ApiTransactFor;
+use crate::message::log::{AppendedMarked, Followed, LogAppendMarked, LogFollow, Place};
+use crate::message::options::{
+    ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions, ViewQueryWith, ViewTraverseWith,
+};
+use crate::message::ownership::{ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate};
+use crate::message::query::{ApiExplain, ViewQuery, ViewTraverse};
+use crate::message::request::{
+    ApiEvaluate, ApiModify, ApiPlan, QueryBody, QueryOptions, TermsOptions, TermsRequest, TransactOptions,
+    TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions, ViewEvaluate,
+};
+use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
+use crate::message::support::Support;
+use crate::message::tagged::{Encoded, unknown_option};
+use crate::message::view::{Rollback, ViewInstances, ViewPlace, ViewState, ViewStatusReply, ViewTerms};
+use crate::settings::SETTINGS_GRAPH;
+use crate::{CallError, Code, LogIndex, Term, Version};
+
+/// The namespace of the names of the union and of the default graph.
+const RESERVED_NAMES: &str = "urn:x-arq:";
+
+/// Whether a view can run a [`ViewEvaluate`]. One without settings would give wrong answers.
+pub fn runs_whole_queries(view: &Support) -> bool {
+    view.has(Kind::ViewEvaluate) || view.has(Kind::ViewQueryWith)
+}
+
+/// The request to send to a peer. Fails with `UnknownKind` if the peer would miss a part of its meaning.
+pub(crate) fn to_supported(mut request: Encoded, peer: &Support) -> Result<Translated, CallError> {
+    let kind = request.kind;
+    let is_supported = peer.has(kind) && request.options.iter().all(|option| peer.has_option(kind, option.tag));
+    if is_supported {
+        return Ok(Translated { request, replies: None });
+    }
+
+    let has_options = peer.has(Kind::ApiEvaluate);
+    if !has_options && let Some(translated) = to_released(&request, peer)? {
+        return Ok(translated);
+    }
+    for option in request.options.extract_if(.., |option| !peer.has_option(kind, option.tag)) {
+        if option.is_required {
+            return Err(unknown_option(kind, &option));
+        }
+    }
+    Ok(Translated { request, replies: None })
+}
+
+/// None if version 0.1.0 has no other call for the request. A peer that lacks the returned call, too, refuses it.
+fn to_released(request: &Encoded, peer: &Support) -> Result<Option<Translated>, CallError> {
+    Ok(Some(match request.kind {
+        Kind::ApiEvaluate => query(request.decode()?, peer)?,
+        Kind::ApiPlan => plan(request.decode()?, peer)?,
+        Kind::ApiModify => update(request.decode()?, peer),
+        Kind::ApiTransact if peer.has(Kind::ApiTransactFor) => {
+            let TransactRequest { command, wait, options: TransactOptions { user } } = request.decode()?;
+            return Ok(
+                user.map(|user| Translated::to(ApiTransactFor { transact: ApiTransact { command, wait }, user }))
+            );
+        }
+        Kind::ApiWatchFrom => watch(request.decode()?),
+        Kind::ApiBackupDetails => {
+            let ApiBackupDetails { archived } = request.decode()?;
+            Translated::with_replies(ApiBackups { archived }, with_details)
+        }
+
+        Kind::ViewEvaluate => view_query(request.decode()?)?,
+        Kind::ViewTraverse => {
+            let TraverseRequest { at, range, traversal, options: TraverseOptions { graphs } } = request.decode()?;
+            let traverse = ViewTraverse { at, range, traversal };
+            return Ok(graphs.map(|graphs| Translated::to(ViewTraverseWith { traverse, graphs })));
+        }
+        Kind::ViewTerms => {
+            let TermsRequest { at, ids, options: TermsOptions { languages_only } } = request.decode()?;
+            return Ok(languages_only.then(|| Translated::to(ViewLanguages { terms: ViewTerms { at, ids } })));
+        }
+        Kind::ViewPlaces => Translated::with_replies(ViewInstances { watch: false }, |reply| {
+            reply.instances.into_iter().map(|instance| place_of(instance.status))
+        }),
+
+        // Marks need command format 3, which is put in force only after all log nodes know them.
+        Kind::LogAppendMarked => Translated::with_replies(request.decode::<LogAppendMarked>()?.append, |appended| {
+            [AppendedMarked { appended, newest_mark: LogIndex(0) }]
+        }),
+        Kind::LogFollow => Translated::with_replies(request.decode::<LogFollow>()?.read, |entries| {
+            [Followed { entries, log: None, leader: None }]
+        }),
+        Kind::LogBackupDetails => {
+            let LogBackupDetails { archived } = request.decode()?;
+            Translated::with_replies(LogBackups { archived }, with_details)
+        }
+        Kind::LogBackupUpdate => {
+            return Ok(backup_note(request.decode()?).map(|note| Translated::with_replies(note, with_details)));
+        }
+        _ => return Ok(None),
+    }))
+}
+
+fn query(request: ApiEvaluate, peer: &Support) -> Result<Translated, CallError> {
+    let request = query_with(request)?;
+    let is_scoped = request.scope != Scope::default();
+    let needs_options = needs_settings(&request.query.sparql, &request.scope, &request.options);
+    if peer.has(Kind::ApiQueryWith) || needs_options || is_scoped && request.in_transaction {
+        return Ok(Translated::to(request));
+    }
+
+    let ApiQueryWith { query, scope, in_transaction, .. } = request;
+    Ok(if is_scoped {
+        Translated::to(ApiQueryScoped { query, scope })
+    } else if in_transaction {
+        Translated::to(ApiRead { sparql: query.sparql, base_iri: query.base_iri, position: query.position })
+    } else {
+        Translated::to(query)
+    })
+}
+
+fn plan(ApiPlan { body, position, analyze, options }: ApiPlan, peer: &Support) -> Result<Translated, CallError> {
+    let query = query_with(ApiEvaluate { body, position, options })?;
+    let needs_options =
+        query.scope != Scope::default() || needs_settings(&query.query.sparql, &query.scope, &query.options);
+    if peer.has(Kind::ApiExplainWith) || needs_options {
+        return Ok(Translated::to(ApiExplainWith { query, analyze }));
+    }
+    Ok(Translated::to(ApiExplain { query: query.query, analyze }))
+}
+
+fn query_with(ApiEvaluate { body, position, options }: ApiEvaluate) -> Result<ApiQueryWith, CallError> {
+    let QueryOptions { base_iri, scope, union_default_graph, infer, tenant, federates, in_transaction } = options;
+    let (sparql, purpose) = text_of(body)?;
+    let options = RequestOptions { union_default_graph, protects_settings: false, tenant, federates, infer, purpose };
+    Ok(ApiQueryWith { query: ApiQuery { sparql, base_iri, position }, scope, options, in_transaction })
+}
+
+fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvaluate) -> Result<Translated, CallError> {
+    let QueryOptions { base_iri, scope, union_default_graph, infer, tenant: _, federates: _, in_transaction: _ } =
+        options;
+    let (sparql, purpose) = text_of(body)?;
+    let query = ViewQuery { at, sparql, base_iri, scope, wanted, repeatable };
+    Ok(Translated::to(ViewQueryWith { query, union_default_graph, infer, purpose }))
+}
+
+fn text_of(body: QueryBody) -> Result<(String, Purpose), CallError> {
+    Ok(match body {
+        QueryBody::Sparql(text) => (text, Purpose::Answer),
+        QueryBody::Validate(validation) => {
+            let shapes: Vec<_> = validation.triples().collect::<Result<_, _>>()?;
+            let graph = validation.graph.clone().map(Term::Iri);
+            let checked = shapes.iter().flatten().chain(&graph).try_for_each(Term::check);
+            checked.map_err(|error| CallError::never(Code::Invalid, error.to_string()))?;
+            (validation_text(&shapes, validation.graph.as_deref()), Purpose::Validate)
+        }
+        QueryBody::ValidateTemplate(text) => (text, Purpose::Validate),
+        QueryBody::CheckAxioms => (axioms_text(), Purpose::CheckAxioms),
+    })
+}
+
+fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Translated {
+    let UpdateOptions {
+        base_iri,
+        scope,
+        union_default_graph,
+        infer,
+        tenant,
+        federates,
+        at_least,
+        counted,
+        protects_settings,
+        condition,
+    } = options;
+    let options =
+        RequestOptions { union_default_graph, protects_settings, tenant, federates, infer, purpose: Purpose::Answer };
+    // A node without settings would let any writer change their graph.
+    let needs_options =
+        condition.is_some() || needs_settings(&sparql, &scope, &options) || sparql.contains(SETTINGS_GRAPH);
+    let update = ApiUpdate { sparql, base_iri, id, at_least };
+
+    if peer.has(Kind::ApiUpdateWith) || needs_options {
+        Translated::to(ApiUpdateWith { update, counted, scope, options, condition })
+    } else if peer.has(Kind::ApiUpdateScoped) || scope != Scope::default() {
+        Translated::to(ApiUpdateScoped { update, counted, scope })
+    } else {
+        Translated::with_replies(update, |outcome| [CountedOutcome { outcome, effect: None }])
+    }
+}
+
+/// Whether a node without settings would give a wrong answer. It takes the reserved names for those of empty graphs.
+/// While such a node runs, the database has no settings, so the other options change nothing.
+fn needs_settings(sparql: &str, scope: &Scope, options: &RequestOptions) -> bool {
+    let mut graphs = scope.dataset.iter().flat_map(|dataset| dataset.default.iter().chain(&dataset.named));
+    options.union_default_graph == Some(true)
+        || options.infer == Some(true)
+        || options.purpose != Purpose::Answer
+        || sparql.contains(RESERVED_NAMES)
+        || graphs.any(|graph| graph.contains(RESERVED_NAMES))
+}
+
+/// The peer names only versions, and proves no place.
+fn watch(ApiWatchFrom { mut place }: ApiWatchFrom) -> Translated {
+    Translated::with_replies(ApiWatch { after: place.version }, move |reply| {
+        if let WatchReply::Changes { version, last: true, .. } | WatchReply::Reached(version) = reply {
+            place = Place { log: place.log, ..Place::of(version) };
+        }
+        [Watched { reply, place }]
+    })
+}
+
+fn place_of(status: ViewStatusReply) -> ViewPlace {
+    let place = match status.state {
+        ViewState::Damaged => None,
+        _ => status.epoch.map(|epoch| Place::of(Version { epoch, index: status.applied })),
+    };
+    ViewPlace { status, place, rollback: Rollback::No }
+}
+
+fn backup_note(update: LogBackupUpdate) -> Option<LogBackupNote> {
+    match update {
+        LogBackupUpdate::Report(report, ..) => Some(LogBackupNote::Report(report)),
+        LogBackupUpdate::Drill(url, drill) => Some(LogBackupNote::Drill(url, drill)),
+        LogBackupUpdate::Forget(url) => Some(LogBackupNote::Forget(url)),
+        LogBackupUpdate::Ownership(..) => None,
+    }
+}
+
+fn with_details(backups: Backups) -> [DetailedBackups; 1] {
+    [backups.into()]
+}

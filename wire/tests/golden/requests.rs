@@ -1,0 +1,80 @@
+//! Samples of the requests that have options, with every option set.
+
+use super::values::version;
+use super::{Samples, hex, type_name};
+use beam_wire::message::Call;
+use beam_wire::message::condition::Condition;
+use beam_wire::message::contain::ViewPieceOf;
+use beam_wire::message::fragment::ViewFragment;
+use beam_wire::message::query::{Traversal, Wanted};
+use beam_wire::message::request::*;
+use beam_wire::message::scope::Scope;
+use beam_wire::message::support::Support;
+use beam_wire::message::tagged::Encoded;
+use beam_wire::{Position, Range, Term, TermId, TransactionId};
+use std::fmt::Debug;
+
+pub fn add(samples: &mut Samples) {
+    let at = version();
+    let body = || QueryBody::Sparql("ASK {}".into());
+    let shape = ["urn:s", "urn:p", "urn:o"].map(|iri| Term::Iri(iri.into()));
+    samples.add("sparql", body());
+    samples.add("validate", QueryBody::Validate(Validation::new(&[shape], Some("urn:g".into()))));
+    samples.add("template", QueryBody::ValidateTemplate("CONSTRUCT {} {}".into()));
+    samples.add("axioms", QueryBody::CheckAxioms);
+    samples.add("two", Support { calls: [(1, vec![]), (300, vec![1, 2])].into() });
+
+    let options = QueryOptions {
+        base_iri: Some("urn:base".into()),
+        scope: Scope { memory_bytes: Some(300), ..Scope::default() },
+        union_default_graph: Some(true),
+        infer: Some(false),
+        tenant: "ann".parse().ok(),
+        federates: true,
+        in_transaction: true,
+    };
+    request(samples, ApiEvaluate { body: body(), position: Position::Latest, options: options.clone() });
+    request(samples, ApiPlan { body: body(), position: Position::Recent, analyze: true, options: Default::default() });
+    request(
+        samples,
+        ViewEvaluate { body: body(), at, wanted: Wanted::Plan, repeatable: true, options: options.clone() },
+    );
+
+    let QueryOptions { base_iri, scope, union_default_graph, infer, tenant, federates, .. } = options;
+    let condition = Some(Condition { since: at, reads: vec![300], receipt: None });
+    let options = UpdateOptions {
+        base_iri,
+        scope,
+        union_default_graph,
+        infer,
+        tenant,
+        federates,
+        at_least: Some(at),
+        counted: true,
+        protects_settings: true,
+        condition,
+    };
+    request(samples, ApiModify { sparql: "DROP ALL".into(), id: TransactionId::new(at.index, 300), options });
+    request(
+        samples,
+        TransactRequest { command: "c".into(), wait: true, options: TransactOptions { user: "ann".parse().ok() } },
+    );
+
+    let ids = vec![TermId::DEFAULT_GRAPH];
+    let traversal = Traversal { graph: ids[0], transitions: Vec::new(), nodes: Vec::new() };
+    request(
+        samples,
+        TraverseRequest { at, range: Range::ALL, traversal, options: TraverseOptions { graphs: Some(ids.clone()) } },
+    );
+    request(samples, TermsRequest { at, ids, options: TermsOptions { languages_only: true } });
+
+    let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
+    let released = Encoded::of(&ViewFragment { piece, options: Default::default() });
+    request(samples, released.decode::<FragmentRequest>().unwrap());
+}
+
+fn request<C: Call + PartialEq + Debug>(samples: &mut Samples, request: C) {
+    let encoded = Encoded::of(&request);
+    assert_eq!(encoded.decode(), Ok(request));
+    samples.text(type_name::<C>(), "one", hex(&encoded.bytes()));
+}
