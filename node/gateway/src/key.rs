@@ -10,7 +10,7 @@ use super::exchange::Exchange;
 use super::problem::Problem;
 use super::rights::Right;
 use super::version::resolve;
-use beam_client::{Client, Receipt};
+use beam_client::{Client, Receipt, Subset};
 use beam_wire::env::Env;
 use beam_wire::{Code, LogIndex, Position, TransactionId, Version};
 use hyper::Method;
@@ -89,6 +89,27 @@ impl Key {
         Ok(client.committed(id).await?.1.map(Earlier::Transaction))
     }
 
+    /// The version at which the transaction `id` committed the receipt that the version `now` has. If neither the log
+    /// nor the history reaches back that far, the result is `now`. Nothing is appended to the log.
+    async fn version_of_receipt(&self, client: &Client, id: TransactionId, now: Version) -> Result<Version, Problem> {
+        match client.committed(id).await {
+            Ok((_, Some(version))) => return Ok(version),
+            Err(error) if error.is_retryable() => return Err(error.into()),
+            // The id has expired, or the log no longer has the entry.
+            Ok((_, None)) | Err(_) => {}
+        }
+
+        // The receipt exists, so its newest change has inserted it.
+        let receipt = Subset { graph: Some(Receipt::graph()), subject: Some(Receipt::subject(self.hash)) };
+        match client.history(None, Position::Exact(now), &receipt, 1).await {
+            Ok(history) => Ok(history.transactions.first().map_or(now, |newest| newest.version)),
+            Err(error) => match error.code() {
+                Some(Code::TooOld | Code::Unsupported | Code::UnknownKind) => Ok(now),
+                _ => Err(error.into()),
+            },
+        }
+    }
+
     /// The receipt to commit with a write.
     pub fn receipt(&self, env: &Env, record: &Record) -> Receipt {
         let text = serde_json::to_string(record).expect("a record has only numbers");
@@ -118,7 +139,7 @@ pub async fn outcome(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let (key, client) = (Key::parse(exchange, key)?, exchange.client()?);
     let now = resolve(exchange, Position::Latest).await?.version;
     let version = match key.earlier(&client, now).await? {
-        Some(Earlier::Receipt(record)) => Some(client.version_of_commit(record.id, now).await?),
+        Some(Earlier::Receipt(record)) => Some(key.version_of_receipt(&client, record.id, now).await?),
         Some(Earlier::Transaction(version)) => Some(version),
         None => None,
     };

@@ -60,6 +60,12 @@ impl Home {
         Home::of(TopologyBuilder::new(&["va"]).everywhere("all", &[Role::Log, Role::View, Role::Api]))
     }
 
+    /// With one node, whose transaction ids expire after so many entries.
+    pub fn with_window(window: u64) -> Home {
+        let node = TopologyBuilder::new(&["va"]).everywhere("all", &[Role::Log, Role::View, Role::Api]);
+        Home::of(node.with(|topology| topology.verdicts.window = window))
+    }
+
     /// With three datacenters.
     pub fn replicated() -> Home {
         let logs = TopologyBuilder::new(&["va", "or", "ie"]).everywhere("log", &[Role::Log]);

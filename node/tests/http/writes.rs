@@ -161,3 +161,31 @@ fn an_etag_of_a_deleted_database_matches_nothing() {
     new.get("/store?default").header("if-none-match", &stale).expect(200);
     new.put("default", "").header("if-match", &stale).expect(412);
 }
+
+#[test]
+fn a_get_writes_nothing_and_finds_the_version_of_a_key_whose_id_has_expired() {
+    const WINDOW: u64 = 64;
+    let home = Home::with_window(WINDOW);
+    let beam = home.dev();
+    let insert = |number: u64| beam.update(&format!("INSERT DATA {{ <urn:a> <urn:p> {number} }}"));
+    let latest = || beam.query("ASK {}").expect(200).header("beam-version").to_owned();
+
+    let keyed = insert(0).header(KEY, "a").expect(204);
+    let expected = serde_json::json!({ "committed": true, "version": keyed.header("beam-version") });
+
+    // The log knows the version at first, and then only the history does.
+    for later_writes in [1, WINDOW] {
+        for number in 1..=later_writes {
+            insert(number).expect(204);
+        }
+
+        let before = latest();
+        assert_eq!(beam.get("/outcome?key=a").expect(200).json(), expected);
+        for path in ["/outcome?key=a", "/outcome?key=b", "/store?default", "/sparql", "/sparql?query=ASK%7B%7D"] {
+            for method in [Method::GET, Method::HEAD] {
+                beam.request(method, path).header(KEY, "a").expect(200);
+            }
+        }
+        assert_eq!(latest(), before, "a read has appended an entry");
+    }
+}
