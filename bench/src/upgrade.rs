@@ -9,7 +9,7 @@ use crate::traffic::{self, Begun, Traffic, all_agree};
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, FACTS_PER_TRANSACTION, Position, Term};
 use beam_testbed::eventually;
-use beam_wire::command::FORMAT;
+use beam_wire::command::{BULK_FORMAT, FORMAT};
 use beam_wire::{Name, Role};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -62,6 +62,13 @@ async fn upgrade(cluster: &mut Cluster, old: &Path, summaries: &Summaries) -> Re
         summaries.compare().await.with_context(|| format!("after the upgrade of {}", node.name))?;
     }
     begun.push((format!("command format {FORMAT}"), env.now()));
+    // Formats come one at a time. Those that the old program had are refused, and a missed one fails the last step.
+    for format in BULK_FORMAT..FORMAT {
+        let upgrade = cluster.processes.home.command(&["log", "upgrade", &format.to_string()]);
+        if succeeds(cluster, upgrade).await.is_ok() {
+            env.sleep(CALM).await;
+        }
+    }
     succeeds(cluster, cluster.processes.home.command(&["log", "upgrade", &FORMAT.to_string()])).await?;
     for view in topology.nodes_with(Role::View) {
         let rest = cluster.processes.home.data_of(view.name.as_str()).join("view/facts");

@@ -92,7 +92,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("log backup", "beam log backup /backup/log"),
     ("log verify-backup", "beam log verify-backup /backup/log"),
     ("log restore", "beam log restore /backup/log --node log-va --data /var/lib/beam"),
-    ("log upgrade", "beam log upgrade 3 --plan"),
+    ("log upgrade", "beam log upgrade 4 --plan"),
     ("log recover", "beam log recover\nbeam log recover --backup s3://backups/db"),
     ("log verify", "beam log verify --data /var/lib/beam"),
     ("log rebuild", "beam log rebuild --data /var/lib/beam"),

@@ -28,6 +28,7 @@ mod graphs;
 mod instance;
 pub(super) mod model;
 mod segments;
+mod system_graphs;
 mod terms;
 mod versions;
 

@@ -6,11 +6,10 @@
 use super::applier::{Applied, Applier, ApplyError};
 use super::facts::{CountChanges, counter_of, write_counts};
 use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact};
-use crate::storage::{Clear, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Unsettled};
+use crate::storage::{Clear, ClearedGraphs, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Unsettled};
 use beam_segments::{Lifetimes, Order};
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;
-use beam_wire::fact::GraphPattern;
 use beam_wire::{LogIndex, Range, Space, TermId};
 use std::collections::BTreeSet;
 
@@ -106,7 +105,7 @@ impl Sweep {
 
 /// The graphs of some clears; none unless all of them have names.
 fn named_graphs(clears: &[Clear]) -> Option<BTreeSet<TermId>> {
-    clears.iter().map(|clear| if let GraphPattern::Named(graph) = clear.graphs { Some(graph) } else { None }).collect()
+    clears.iter().map(|clear| if let ClearedGraphs::Named(graph) = clear.graphs { Some(graph) } else { None }).collect()
 }
 
 /// The versions that were deleted from the first to the last of at least one clear.

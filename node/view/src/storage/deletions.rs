@@ -2,10 +2,10 @@
 
 use super::Result;
 use super::layer::Layer;
-use super::progress::Clear;
+use super::progress::{Clear, ClearedGraphs};
 use super::state::State;
 use beam_segments::{Block, Lifetimes, NEVER, Order, Segment, SegmentError, Table, Target, Tombstones};
-use beam_wire::fact::GraphPattern;
+use beam_wire::settings::RESERVED;
 use beam_wire::{LogIndex, TermId};
 use immutable_chunkmap::map::MapS;
 use smallvec::SmallVec;
@@ -17,57 +17,134 @@ use std::sync::Arc;
 pub(super) struct Clears {
     /// When the default graph was cleared.
     pub default: Option<LogIndex>,
-    /// When all named graphs were.
+    /// When the named graphs were cleared that are neither in `named` nor in `spared`.
     pub all_named: Option<LogIndex>,
-    /// When single named graphs were before that, by their local ids.
+    /// When single named graphs were cleared, by their local ids. Only a spared graph can follow `all_named`.
     pub named: MapS<u32, LogIndex>,
+    /// The local ids of the system graphs that `all_named` has spared, and that were not cleared since.
+    pub spared: SmallVec<[u32; 2]>,
     /// The first and the last of all these indexes.
     pub span: Option<[LogIndex; 2]>,
     /// About how many facts of the layer they have deleted.
     pub facts: u64,
 }
 
+impl Clears {
+    fn extend_span(&mut self, at: LogIndex) {
+        self.span = Some([self.span.map_or(at, |[first, _]| first), at]);
+    }
+
+    /// When a named graph was cleared, given its local id.
+    fn of_named(&self, local: u32) -> Option<LogIndex> {
+        let with_all = self.all_named.filter(|_| !self.spared.contains(&local));
+        self.named.get(&local).copied().or(with_all)
+    }
+
+    /// An index by which every named graph was cleared, including the system graphs.
+    fn end_of_named(&self) -> Option<LogIndex> {
+        let [_, last] = self.span?;
+        (self.all_named.is_some() && self.spared.is_empty()).then_some(last)
+    }
+}
+
 impl Layer {
     /// Deletes the facts of some graphs. It reads a few pages at most.
     pub(super) fn clear(&mut self, Clear { graphs, at }: Clear) -> Result<()> {
-        let (segment, order, all) = (self.segment().clone(), self.main_order(), self.facts());
-        let in_default = segment.rows_in_default_graph(order);
-        let clears = &mut self.clears;
-        let mut is_changed = false;
-        if graphs.matches(&TermId::DEFAULT_GRAPH) && segment.has_default_graph() && clears.default.is_none() {
-            (clears.default, is_changed) = (Some(at), true);
-            clears.facts += in_default;
+        if graphs.matches(&TermId::DEFAULT_GRAPH) {
+            self.clear_default(at);
         }
+        if !has_named_graphs(self.segment()) || self.clears.end_of_named().is_some() {
+            return Ok(());
+        }
+
         match graphs {
-            _ if clears.all_named.is_some() || !has_named_graphs(&segment) => {}
-            GraphPattern::Default => {}
-            GraphPattern::AnyNamed | GraphPattern::Any => {
-                (clears.all_named, is_changed) = (Some(at), true);
-                clears.facts = if clears.default.is_some() { all } else { all - in_default };
-            }
-            GraphPattern::Named(graph) => {
-                if let Some(local) = segment.local_id(&graph)?.filter(|local| clears.named.get(local).is_none()) {
-                    clears.named.insert_cow(local, at);
-                    clears.facts += segment.count(Table::Live(Order::Gspo), &[local])?;
-                    is_changed = true;
+            ClearedGraphs::Default => Ok(()),
+            ClearedGraphs::Named(graph) => self.clear_named(&graph, at),
+            ClearedGraphs::NamedData | ClearedGraphs::AllData => self.clear_named_data(at),
+            ClearedGraphs::AllNamed | ClearedGraphs::All => {
+                // The system graphs are cleared by name, so that `clears_after` need not know the kind of this clear.
+                for graph in RESERVED.system() {
+                    self.clear_named(&graph, at)?;
                 }
+                self.clear_named_data(at)
             }
         }
-        if is_changed {
-            clears.span = Some([clears.span.map_or(at, |[first, _]| first), at]);
+    }
+
+    fn clear_default(&mut self, at: LogIndex) {
+        if !self.segment().has_default_graph() || self.clears.default.is_some() {
+            return;
         }
+        let facts = self.segment().rows_in_default_graph(self.main_order());
+
+        self.clears.default = Some(at);
+        self.clears.facts += facts;
+        self.clears.extend_span(at);
+    }
+
+    fn clear_named(&mut self, graph: &TermId, at: LogIndex) -> Result<()> {
+        let Some((local, facts)) = self.uncleared(graph)? else { return Ok(()) };
+
+        self.clears.spared.retain(|spared| *spared != local);
+        self.clears.named.insert_cow(local, at);
+        self.clears.facts += facts;
+        self.clears.extend_span(at);
         Ok(())
+    }
+
+    fn clear_named_data(&mut self, at: LogIndex) -> Result<()> {
+        if self.clears.all_named.is_some() {
+            return Ok(());
+        }
+
+        let mut remaining = match self.clears.default {
+            Some(_) => 0,
+            None => self.segment().rows_in_default_graph(self.main_order()),
+        };
+        for graph in RESERVED.system() {
+            if let Some((local, facts)) = self.uncleared(&graph)? {
+                self.clears.spared.push(local);
+                remaining += facts;
+            }
+        }
+
+        self.clears.all_named = Some(at);
+        self.clears.facts = self.facts().saturating_sub(remaining);
+        self.clears.extend_span(at);
+        Ok(())
+    }
+
+    /// The local id of a named graph that is not cleared, and its facts in the subject space. Even if that number is 0,
+    /// the graph may have facts in the object space.
+    fn uncleared(&self, graph: &TermId) -> Result<Option<(u32, u64)>> {
+        let local = self.segment().local_id(graph)?;
+        let Some(local) = local.filter(|local| self.clears.of_named(*local).is_none()) else { return Ok(None) };
+        Ok(Some((local, self.segment().count(Table::Live(Order::Gspo), &[local])?)))
+    }
+
+    /// The index by which all of its facts outside of the system graphs were cleared, or [`NEVER`].
+    pub(super) fn end_of_data(&self) -> u64 {
+        self.end_of_rows(self.main_order(), self.clears.all_named)
+    }
+
+    /// The index by which all rows of a live table were cleared, or [`NEVER`], given that index for the named graphs.
+    fn end_of_rows(&self, order: Order, end_of_named: Option<LogIndex>) -> u64 {
+        let in_default = self.segment().rows_in_default_graph(order);
+        let in_named = self.segment().rows_in(Table::Live(order)) - in_default;
+        let end_of =
+            |rows: u64, cleared: Option<LogIndex>| if rows == 0 { 0 } else { cleared.map_or(NEVER, |at| at.0) };
+        end_of(in_default, self.clears.default).max(end_of(in_named, end_of_named))
     }
 
     /// Its clears after an index, oldest first.
     pub(super) fn clears_after(&self, index: LogIndex) -> Result<Vec<Clear>> {
         let Clears { default, all_named, named, .. } = &self.clears;
         let mut clears = Vec::new();
-        for (graphs, at) in [(GraphPattern::Default, *default), (GraphPattern::AnyNamed, *all_named)] {
+        for (graphs, at) in [(ClearedGraphs::Default, *default), (ClearedGraphs::NamedData, *all_named)] {
             clears.extend(at.filter(|at| *at > index).map(|at| Clear { graphs, at }));
         }
         for (local, at) in named.into_iter().filter(|(_, at)| **at > index) {
-            clears.push(Clear { graphs: GraphPattern::Named(self.segment().term_id(*local)?), at: *at });
+            clears.push(Clear { graphs: ClearedGraphs::Named(self.segment().term_id(*local)?), at: *at });
         }
         clears.sort_by_key(|clear| clear.at);
         Ok(clears)
@@ -106,10 +183,7 @@ impl State {
                 files.push(file.content.clone());
             }
         }
-        let in_default = segment.rows_in_default_graph(order);
-        let in_named = segment.rows_in(Table::Live(order)) - in_default;
-        let end_of = |rows, cleared: Option<LogIndex>| if rows == 0 { 0 } else { cleared.map_or(NEVER, |at| at.0) };
-        let last = end_of(in_default, clears.default).max(end_of(in_named, clears.all_named));
+        let last = layer.end_of_rows(order, clears.end_of_named());
         let lifetimes = Lifetimes { deleted: [first, last], ..segment.lifetimes(Table::Live(order)) };
         Deletions { target, clears, default_graph: segment.has_default_graph().then_some(0), files, lifetimes }
     }
@@ -126,7 +200,7 @@ impl Deletions {
         self.lifetimes
     }
 
-    /// The local ids of the graphs that were cleared up to an index. None if all named graphs were.
+    /// The local ids of the graphs that were cleared up to an index. None after a clear of all named graphs.
     pub fn cleared_graphs(&self, until: LogIndex) -> Option<impl Iterator<Item = u32>> {
         let Clears { default, all_named, named, .. } = &self.clears;
         let named = named.into_iter().map(|(local, at)| (*local, *at));
@@ -203,7 +277,7 @@ impl Deletions {
     pub(super) fn cleared_at(&self, graph: u64) -> Option<LogIndex> {
         match Some(graph) == self.default_graph {
             true => self.clears.default,
-            false => self.clears.named.get(&(graph as u32)).copied().or(self.clears.all_named),
+            false => self.clears.of_named(graph as u32),
         }
     }
 }

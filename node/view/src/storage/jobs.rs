@@ -214,11 +214,8 @@ impl Store {
         let Some(inputs) = choose(&self.candidates(&state, &layers)).map(|chosen| layers[chosen].to_vec()) else {
             return Ok(None);
         };
-        // A layer of which nothing is left takes no space, and may be what frees the disk.
-        let is_left = |layer: &&Layer| {
-            let live = state.deletions(layer, layer.main_order()).lifetimes();
-            live.deleted[1] > state.expired_until().0 || layer.facts() == 0
-        };
+        // A layer of which only settings and shapes are left takes hardly any space, and may be what frees the disk.
+        let is_left = |layer: &&Layer| layer.end_of_data() > state.expired_until().0 || layer.facts() == 0;
         let bytes: u64 = inputs.iter().filter(is_left).map(|input| input.segment().bytes()).sum();
         if bytes > 0 && !self.has_room_for(bytes)? {
             return Ok(None);

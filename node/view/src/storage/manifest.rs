@@ -16,7 +16,7 @@ use super::progress::{Progress, Unsettled};
 use super::state::{Notes, State};
 use super::store::{Store, lock};
 use super::texts::TextFile;
-use beam_segments::{Pieces, Segment, Tombstones};
+use beam_segments::{NEVER, Pieces, Segment, Tombstones};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, SetHash, TermId, codec};
 use redb::StorageBackend;
@@ -29,6 +29,9 @@ use xxhash_rust::xxh3::xxh3_64;
 const NAME: &str = "manifest";
 const NEW_NAME: &str = "manifest.new";
 const MAGIC: &[u8; 8] = b"BEAMMAN1";
+
+/// The index at which a spared graph counts as cleared. No manifest has it before command format 4 is in force.
+const SPARED: LogIndex = LogIndex(NEVER);
 
 /// A state without its notes and the content of its files. These are one for each layer, then those of tombstones, then those of
 /// the checkpoint. Any further ones are text indexes, which name their layers themselves.
@@ -57,6 +60,28 @@ struct LayerOutline {
     cleared_facts: u64,
 }
 
+impl LayerOutline {
+    fn clears(&self) -> Clears {
+        let named = self.named_cleared.iter().copied().filter(|(_, at)| *at != SPARED);
+        let spared = self.named_cleared.iter().filter(|(_, at)| *at == SPARED);
+        let indexes = named.clone().map(|(_, at)| at).chain(self.default_cleared).chain(self.all_named_cleared);
+        Clears {
+            default: self.default_cleared,
+            all_named: self.all_named_cleared,
+            named: named.collect(),
+            spared: spared.map(|(local, _)| *local).collect(),
+            span: indexes.clone().min().zip(indexes.max()).map(<[LogIndex; 2]>::from),
+            facts: self.cleared_facts,
+        }
+    }
+}
+
+fn named_cleared(clears: &Clears) -> Vec<(u32, LogIndex)> {
+    let named = clears.named.into_iter().map(|(local, at)| (*local, *at));
+    let spared = clears.spared.iter().map(|local| (*local, SPARED));
+    named.chain(spared).collect()
+}
+
 impl Outline {
     /// Of a state that has nothing in memory.
     pub fn of(state: &State) -> Outline {
@@ -66,7 +91,7 @@ impl Outline {
             inserted: segment.content.inserted(),
             default_cleared: clears.default,
             all_named_cleared: clears.all_named,
-            named_cleared: clears.named.into_iter().map(|(local, at)| (*local, *at)).collect(),
+            named_cleared: named_cleared(clears),
             cleared_facts: clears.facts,
         };
         let checksum =
@@ -106,11 +131,7 @@ impl Outline {
             ..State::default()
         };
         for layer in self.layers {
-            let (default, all_named) = (layer.default_cleared, layer.all_named_cleared);
-            let indexes = layer.named_cleared.iter().map(|(_, at)| *at).chain(default).chain(all_named);
-            let span = indexes.clone().min().zip(indexes.max()).map(<[LogIndex; 2]>::from);
-            let named = layer.named_cleared.into_iter().collect();
-            let clears = Clears { default, all_named, named, span, facts: layer.cleared_facts };
+            let clears = layer.clears();
             let segment = files.content_of::<Segment>(next_file()?)?;
             if let Some(index) = layer.inserted {
                 segment.content.set_inserted(index);

@@ -87,7 +87,7 @@ pub use layer::Layer;
 pub use open::LAYOUT;
 pub(crate) use open::write_durably;
 pub use options::{Disks, StoreOptions};
-pub use progress::{Clear, Progress, Rules, Unsettled};
+pub use progress::{Clear, ClearedGraphs, Progress, Rules, Unsettled};
 pub use snapshot::{Snapshot, TermScan};
 pub use store::Store;
 pub use texts::{Readable, TextPart};

@@ -1,6 +1,8 @@
 //! How far a view has applied the log.
 
+use beam_wire::command::SPARING_FORMAT;
 use beam_wire::fact::GraphPattern;
+use beam_wire::settings::RESERVED;
 use beam_wire::{Epoch, LogIndex, Name, TermId};
 use serde::{Deserialize, Serialize};
 
@@ -44,9 +46,55 @@ pub struct Unsettled {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clear {
     /// The graphs.
-    pub graphs: GraphPattern,
+    pub graphs: ClearedGraphs,
     /// The entry.
     pub at: LogIndex,
+}
+
+/// The graphs that a clear empties. The *system graphs* are those of the settings and the shapes.
+///
+/// Manifests store this type. Programs without [`SPARING_FORMAT`] read the first four variants as a [`GraphPattern`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ClearedGraphs {
+    /// The default graph.
+    Default,
+    /// One named graph, which may be a system graph.
+    Named(TermId),
+    /// All named graphs.
+    AllNamed,
+    /// All graphs.
+    All,
+    /// All named graphs except the system graphs.
+    NamedData,
+    /// All graphs except the system graphs.
+    AllData,
+}
+
+impl ClearedGraphs {
+    /// The graphs that a pattern in a command stands for while a command format is in force.
+    pub fn of(pattern: GraphPattern, format: u16) -> ClearedGraphs {
+        match pattern {
+            GraphPattern::Default => ClearedGraphs::Default,
+            GraphPattern::Named(graph) => ClearedGraphs::Named(graph),
+            GraphPattern::AnyNamed if format < SPARING_FORMAT => ClearedGraphs::AllNamed,
+            GraphPattern::Any if format < SPARING_FORMAT => ClearedGraphs::All,
+            GraphPattern::AnyNamed => ClearedGraphs::NamedData,
+            GraphPattern::Any => ClearedGraphs::AllData,
+        }
+    }
+
+    /// Whether a graph is among them.
+    pub fn matches(&self, graph: &TermId) -> bool {
+        let is_default = *graph == TermId::DEFAULT_GRAPH;
+        match self {
+            ClearedGraphs::Default => is_default,
+            ClearedGraphs::Named(named) => named == graph,
+            ClearedGraphs::AllNamed => !is_default,
+            ClearedGraphs::All => true,
+            ClearedGraphs::NamedData => !is_default && !RESERVED.is_system(graph),
+            ClearedGraphs::AllData => !RESERVED.is_system(graph),
+        }
+    }
 }
 
 impl Unsettled {

@@ -1,8 +1,9 @@
 //! Large transactions and cleared graphs in the model.
 
-use super::model::{Attempt, Model, command, fact, quad, slots, term};
-use beam_wire::command::{Bulk, Command, PartBuilder, Piece, Rejection, Verdict};
+use super::model::{Attempt, Model, command, fact, slots, term};
+use beam_wire::command::{Bulk, Command, PartBuilder, Piece, Rejection, SPARING_FORMAT, Verdict};
 use beam_wire::fact::GraphPattern;
+use beam_wire::settings::RESERVED;
 use beam_wire::{Fact, LogIndex, Term, TermId, TransactionId};
 use bytes::Bytes;
 use rand::Rng;
@@ -25,7 +26,7 @@ impl Model {
         let (mut deletes, mut inserts) = (BTreeSet::new(), BTreeSet::new());
         for insert in [false, true].into_iter().filter(|insert| *insert || may_delete) {
             for _ in 0..chance.random_range(0..5) {
-                let quad = quad(chance);
+                let quad = self.quad(chance);
                 let terms = quad.0.iter().chain(&quad.1);
                 texts.extend(terms.map(|term: &Term| (TermId::of(term), term.clone())));
                 let fact = fact(&quad);
@@ -67,6 +68,11 @@ impl Model {
     /// Commits a large transaction with these parts, the facts of an attempt, and random clears.
     pub fn commit_bulk(&mut self, attempt: &Attempt, parts: Vec<Vec<LogIndex>>, chance: &mut StdRng) {
         let clears: Vec<GraphPattern> = (0..chance.random_range(0..6) / 4).map(|_| graphs(chance)).collect();
+        self.commit_clearing(attempt, parts, clears);
+    }
+
+    /// Commits a large transaction with these parts and clears, and the facts of an attempt.
+    pub fn commit_clearing(&mut self, attempt: &Attempt, parts: Vec<Vec<LogIndex>>, clears: Vec<GraphPattern>) {
         let Ok(Command::Transact(transact)) = Command::decode(&attempt.body()) else { panic!("it is a transaction") };
         let verdict = match self.verdict(attempt) {
             Verdict::Committed => self.parts_verdict(attempt.id, &parts),
@@ -90,7 +96,11 @@ impl Model {
         }
         let written = deletes.iter().chain(&inserts).flat_map(slots).collect();
         self.writes.push((index, if clears.is_empty() { Some(written) } else { None }));
-        let cleared = |fact: &Fact| clears.iter().any(|graphs| graphs.matches(&fact.graph));
+        let is_sparing = self.format >= SPARING_FORMAT;
+        let cleared = |fact: &Fact| match is_sparing && RESERVED.is_system(&fact.graph) {
+            true => clears.contains(&GraphPattern::Named(fact.graph)),
+            false => clears.iter().any(|graphs| graphs.matches(&fact.graph)),
+        };
         let facts = self.versions.last_mut().expect("there is one for each entry");
         // These get a new index of insertion.
         let again =

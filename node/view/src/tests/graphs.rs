@@ -1,7 +1,7 @@
 //! What listing and clearing graphs costs.
 
 use super::*;
-use crate::storage::Clear;
+use crate::storage::{Clear, ClearedGraphs};
 
 type Sizes = BTreeMap<TermId, u64>;
 
@@ -40,7 +40,7 @@ fn graphs_are_counted_without_reading_the_pages_inside_them() {
     batch.commit().unwrap();
     let mut batch = store.batch();
     [0, 4, 5000].iter().for_each(|i| batch.delete(&Order::ALL, &fact(*i), LogIndex(1), LogIndex(3)));
-    batch.clear(Clear { graphs: GraphPattern::Named(fact(3).graph), at: LogIndex(4) });
+    batch.clear(Clear { graphs: ClearedGraphs::Named(fact(3).graph), at: LogIndex(4) });
     batch.commit().unwrap();
 
     let [low, high] = [fact(3).subject.min(fact(9).subject), fact(3).subject.max(fact(9).subject)];

@@ -21,6 +21,10 @@ pub struct Model {
     /// `versions[i]` holds the facts at index i.
     pub versions: Vec<BTreeSet<Fact>>,
     pub(super) window: Option<u64>,
+    /// The command format in force.
+    pub(super) format: u16,
+    /// The system graphs that [`Model::quad`] puts facts into.
+    pub(super) system_graphs: Vec<Term>,
     epoch: u64,
     pub(super) committed: BTreeMap<TransactionId, u64>,
     /// The index and the slots of each committed write; none for all slots.
@@ -44,7 +48,11 @@ pub fn command(command: Command) -> Entry {
 }
 
 pub fn genesis(window: u64) -> Entry {
-    let genesis = Genesis { cluster: cluster(), epoch: Epoch(1), format: FORMAT, slots_log2: SLOTS_LOG2, window };
+    genesis_in(FORMAT, window)
+}
+
+fn genesis_in(format: u16, window: u64) -> Entry {
+    let genesis = Genesis { cluster: cluster(), epoch: Epoch(1), format, slots_log2: SLOTS_LOG2, window };
     command(Command::Genesis(genesis))
 }
 
@@ -122,6 +130,8 @@ impl Model {
             outcomes: Vec::new(),
             versions: vec![BTreeSet::new()],
             window: None,
+            format: FORMAT,
+            system_graphs: Vec::new(),
             epoch: 1,
             committed: BTreeMap::new(),
             writes: Vec::new(),
@@ -227,7 +237,23 @@ impl Model {
 
     pub fn begin(&mut self, window: u64) {
         self.window = Some(window);
-        self.add(genesis(window), Some(Verdict::Committed));
+        self.add(genesis_in(self.format, window), Some(Verdict::Committed));
+    }
+
+    /// Puts the next command format in force.
+    pub fn upgrade(&mut self) {
+        self.format += 1;
+        self.add(command(Command::Upgrade(self.format)), Some(Verdict::Committed));
+    }
+
+    /// A random fact. If the model has system graphs, every second fact is in one of them.
+    pub fn quad(&self, chance: &mut StdRng) -> Quad {
+        let (triple, graph) = quad(chance);
+        if self.system_graphs.is_empty() || chance.random_bool(0.5) {
+            return (triple, graph);
+        }
+        let number = chance.random_range(0..self.system_graphs.len());
+        (triple, Some(self.system_graphs[number].clone()))
     }
 
     /// Facts, ids and writes do not change.

@@ -1,7 +1,7 @@
 //! What becomes a file, how large the past is, and when files leave the disk.
 
 use super::*;
-use crate::storage::{Clear, Progress};
+use crate::storage::{Clear, ClearedGraphs, Progress};
 use beam_segments::Table;
 use beam_segments::keys::Key;
 use beam_wire::message::view::KeyInterval;
@@ -88,7 +88,7 @@ fn clearing_adds_no_bytes_and_a_deleted_fact_at_most_15_until_the_history_has_pa
     assert_eq!(store.snapshot().segments().map(|s| s.rows_in(Table::Past(Order::Spog))).sum::<u64>(), deleted);
 
     let (before, mut batch) = (settled_bytes(&store), store.batch());
-    batch.clear(Clear { graphs: GraphPattern::Any, at: LogIndex(3_000_000) });
+    batch.clear(Clear { graphs: ClearedGraphs::AllData, at: LogIndex(3_000_000) });
     batch.commit().unwrap();
     set_progress(&store, 0, 3_000_000);
     assert_eq!(settled_bytes(&store), before);

@@ -10,12 +10,11 @@
 
 use super::parts::{Completeness, StagedPart, StagedParts, StoredParts};
 use super::write_history::{SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
-use crate::storage::{Rules, StorageError};
+use crate::storage::{ClearedGraphs, Rules, StorageError};
 use beam_wire::command::{
     AccessPath, Bulk, Command, CommandError, FORMAT, FactRef, Fence, Genesis, JOINED_BYTES_MAX, LIMITS_FORMAT,
-    NewEpoch, Part, Rejection, Transact, Verdict,
+    NewEpoch, Part, Rejection, Stamp, Transact, Verdict,
 };
-use beam_wire::fact::GraphPattern;
 use beam_wire::message::log::Entry;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Point, SetHash, Term, TermId, TransactionId};
@@ -114,7 +113,7 @@ pub struct CommittedBulk {
     /// Its id.
     pub id: TransactionId,
     /// The graphs that it clears, before anything else.
-    pub clears: Vec<GraphPattern>,
+    pub clears: Vec<ClearedGraphs>,
     /// The facts in its own entry.
     pub own: WrittenFacts,
     /// The entries of each part.
@@ -297,11 +296,15 @@ impl VerdictState {
 
     fn judge_body(&mut self, index: LogIndex, body: &[u8], stored: &dyn StoredParts) -> Result<Judged, JudgeError> {
         let rejected = |rejection| Ok(Judged::Refused(Verdict::Rejected(rejection)));
-        let in_force = self.rules.as_ref().map_or(FIRST_FORMAT, |rules| rules.format);
+        let in_force = self.format_in_force();
         match Command::format_of(body) {
             Ok(format) if format <= in_force => {}
             Ok(_) | Err(CommandError::Format { .. }) => return rejected(Rejection::FormatNotInForce),
             Err(CommandError::Malformed(_)) => return rejected(Rejection::Malformed),
+        }
+        // The body behind a stamp names a format of its own. A program that cannot read that one finds it malformed.
+        if Command::format_of(Stamp::strip(body)).is_ok_and(|format| format > in_force) {
+            return rejected(Rejection::Malformed);
         }
         let has_limits = in_force >= LIMITS_FORMAT;
         if has_limits && Command::has_too_many_triple_terms(body) {
@@ -370,6 +373,10 @@ impl VerdictState {
         }
     }
 
+    fn format_in_force(&self) -> u16 {
+        self.rules.as_ref().map_or(FIRST_FORMAT, |rules| rules.format)
+    }
+
     fn initialize(&mut self, index: LogIndex, genesis: Genesis) -> Result<Judged, UnknownFormat> {
         let Genesis { cluster, epoch, format, slots_log2, window } = genesis;
         self.check_readable(index, format)?;
@@ -432,6 +439,9 @@ impl VerdictState {
             self.hash += hash_clear(index);
             self.history.clear(index);
         }
+
+        let format = self.format_in_force();
+        let clears = clears.into_iter().map(|pattern| ClearedGraphs::of(pattern, format)).collect();
         let id = transact.id;
         CommittedBulk { id, clears, own: self.commit(index, transact, ids), parts, deletes }
     }

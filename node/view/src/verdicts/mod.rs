@@ -20,6 +20,8 @@
 //! expires; that entry has the verdict on all of it. Under format 2, older programs commit pieces of any size. This one gives no verdict on
 //! such an entry, and stops before it.
 //!
+//! From format 4 on, a clear of all graphs, or of all named graphs, spares the settings and the shapes.
+//!
 //! [`VerdictState`] applies these rules, with the [`WriteHistory`] to find conflicts. [`outcomes`] keeps the recent
 //! verdicts for clients that ask, and the [`Timeline`] when entries were stamped. [`checkpoint`] saves all of it, so that a restart need not read the log from its
 //! beginning.

@@ -12,7 +12,8 @@ use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
 use stored::{
-    A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, STAMPS, Sample,
+    A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, FORMAT_4, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, STAMPS,
+    Sample,
 };
 
 const EXAMPLES: [(&str, &str); 6] = [
@@ -127,6 +128,24 @@ fn stored_shapes_still_hold() {
     FENCES.assert_complete(&home, "latest");
     cluster.stop().unwrap();
     assert_restores(FENCES);
+}
+
+/// The sample has the files of two views. The other two read the log.
+#[test]
+fn settings_and_receipts_that_a_drop_has_spared_are_still_there() {
+    let stored = Home::new(Nodes::with_logs(&["log-va"]));
+    FORMAT_4.unpack("beam-data.tar.zst", stored.path());
+
+    for home in [stored, restore(FORMAT_4)] {
+        let mut cluster = home.start();
+        FORMAT_4.assert_complete(&home, "latest");
+        assert!(home.succeeds(&["config", "get", "prefix.ex"]).contains("http://example.org/"));
+
+        let receipt = "ASK { GRAPH <urn:beam:config> { ?key <urn:beam:receipt:sample> ?text } }";
+        assert_eq!(home.succeeds(&["query", receipt]), "true\n");
+        home.run_until_success(&["verify"]).unwrap();
+        cluster.stop().unwrap();
+    }
 }
 
 #[test]

@@ -25,6 +25,9 @@ pub const STAMPS: Sample = Sample("stamps");
 /// Command format 3 with fences: a shape that allows one owner, a refused write and a validated one.
 pub const FENCES: Sample = Sample("fences");
 
+/// Command format 4: a `DROP ALL` has spared the prefix `ex` and a receipt. The manifests of the views still have it.
+pub const FORMAT_4: Sample = Sample("format4");
+
 /// The log of a node that was killed: its newest entries are only in the journal. There are no views, so all facts come from it.
 pub const JOURNAL: Sample = Sample("journal");
 

@@ -4,10 +4,11 @@
 use super::log::Step;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::Fence;
-use beam_wire::command::{AccessPath, Command, FactRef, Part, Rejection, Transact, Verdict};
+use beam_wire::command::{AccessPath, Command, FactRef, Part, Rejection, SPARING_FORMAT, Transact, Verdict};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::log::Entry;
+use beam_wire::settings::RESERVED;
 use beam_wire::{Epoch, Fact, LogIndex, Term, TermId, TransactionId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,6 +53,8 @@ pub struct Model {
     terms: BTreeMap<TermId, Term>,
     epoch: Option<Epoch>,
     window: u64,
+    /// The command format in force.
+    format: u16,
     /// For each hash of an access path, the last entry that has written there.
     slots: Vec<u64>,
     committed: BTreeMap<TransactionId, u64>,
@@ -79,7 +82,9 @@ impl Model {
             Command::Genesis(genesis) if self.epoch.is_none() => {
                 (self.epoch, self.window) = (Some(genesis.epoch), genesis.window);
                 self.slots = vec![0; 1 << genesis.slots_log2];
+                self.format = genesis.format;
             }
+            Command::Upgrade(format) if format == self.format + 1 => self.format = format,
             Command::Begin(begin) => self.epoch = Some(begin.epoch),
             Command::Part(part) if part.id.born.0 < index => drop(self.parts.insert(index, part)),
             Command::Transact(transact) => return Some(self.commit(index, Fence::of(body), &transact, &[], &[])),
@@ -127,10 +132,7 @@ impl Model {
         if !clears.is_empty() {
             // Any reader may have read a cleared fact.
             self.slots.fill(index);
-            let graph_of = |(_, graph): &Quad| graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of);
-            written.deletes.extend(
-                self.facts.iter().filter(|quad| clears.iter().any(|graphs| graphs.matches(&graph_of(quad)))).cloned(),
-            );
+            written.deletes.extend(self.facts.iter().filter(|quad| self.is_cleared(clears, quad)).cloned());
         }
         let own = (transact.term_ids(), &transact.terms, &transact.deletes, &transact.inserts);
         for (ids, terms, deletes, inserts) in
@@ -143,6 +145,14 @@ impl Model {
                 .extend(inserts.iter().map(|fact| self.write(index, fact, &ids).expect("inserted terms are known")));
         }
         Ok(written)
+    }
+
+    fn is_cleared(&self, clears: &[GraphPattern], (_, graph): &Quad) -> bool {
+        let graph = graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of);
+        if self.format >= SPARING_FORMAT && RESERVED.is_system(&graph) {
+            return clears.contains(&GraphPattern::Named(graph));
+        }
+        clears.iter().any(|graphs| graphs.matches(&graph))
     }
 
     fn check(&self, index: u64, Transact { epoch, id, read_index, reads, .. }: &Transact) -> Result<(), Verdict> {

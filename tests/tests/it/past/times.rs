@@ -6,7 +6,7 @@ use beam_client::{Builder, Client, Position, Subset, Term, Timestamp, Transactio
 use beam_disk::sim::Loss;
 use beam_testbed::{eventually, name};
 use beam_tests::{SimCluster, seconds};
-use beam_wire::command::{FORMAT, Stamp, Writer};
+use beam_wire::command::{STAMP_FORMAT, Stamp, Writer};
 use beam_wire::env::Sizes;
 use beam_wire::topology::Topology;
 use beam_wire::{Code, Name, Role};
@@ -363,7 +363,7 @@ fn transactions_have_no_stamps_until_the_format_is_in_force() {
             }
             update(&client, "INSERT DATA { :s :p 2 }").await?;
             let (env, log) = (cluster.env(), cluster.log(&name("va"))?);
-            beam_control::upgrade::upgrade(&log, FORMAT, env.now() + PATIENCE).await?;
+            beam_control::upgrade::upgrade(&log, STAMP_FORMAT, env.now() + PATIENCE).await?;
             env.sleep(seconds(2)).await;
             update(&client, "INSERT DATA { :s :p 3 }").await?;
             let has_stamp = |record: TransactionRecord| (record.time.is_some(), record.writer.is_some());

@@ -27,7 +27,7 @@ use crate::term::{Term, TermId};
 use serde::{Deserialize, Serialize};
 
 /// The newest command format that this program reads and writes. Each command is written in the oldest format that has it.
-pub const FORMAT: u16 = 3;
+pub const FORMAT: u16 = 4;
 
 /// The format that has [`Command::Part`], [`Command::Piece`] and [`Command::Bulk`].
 pub const BULK_FORMAT: u16 = 2;
@@ -38,6 +38,11 @@ pub const LIMITS_FORMAT: u16 = 3;
 
 /// The format in which a transaction may have a [`Stamp`].
 pub const STAMP_FORMAT: u16 = 3;
+
+/// While this format or a newer one is in force, a [`Bulk`] that clears all graphs, or all named graphs, spares the
+/// graphs of the settings and the shapes. Only a clear that names them deletes their facts. It adds no encoding.
+#[doc(hidden)]
+pub const SPARING_FORMAT: u16 = 4;
 
 /// The body of an *erasure*: a view that applies this entry gives up its history, and removes it from its disk.
 ///
