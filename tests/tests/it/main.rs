@@ -41,3 +41,4 @@ mod upgrade;
 mod verify;
 mod views;
 mod watch;
+mod writes;

@@ -310,3 +310,43 @@ async fn views_behind(world: SimWorld) -> Result<()> {
     ensure!(waited > 0, "no query waited for the views");
     Ok(())
 }
+
+/// The SDK repeats a refused write, so only a direct call shows when the api node refuses it.
+#[test]
+fn a_writer_waits_for_lagging_views_until_shortly_before_its_deadline() {
+    with_large_stack(|| SimWorld::run(23, write_while_views_lag));
+}
+
+async fn write_while_views_lag(world: SimWorld) -> Result<()> {
+    let api = ApiNode::open(world).await?;
+    let net = api.cluster.world.net();
+    let addresses = |role| Vec::from_iter(api.cluster.topology.nodes_with(role).map(|node| node.address));
+    net.part(&addresses(Role::Log), &addresses(Role::View));
+    write_within(&api, PATIENCE).await.context("the entry that the views miss")?;
+    api.env.sleep(Duration::from_secs(5)).await;
+
+    let began = api.env.now();
+    let error = write_within(&api, Duration::from_secs(3)).await.err().context("the write was accepted")?;
+    let waited = api.env.now() - began;
+    ensure!(error.code == Code::Overloaded && error.message.contains("Write more slowly"), "{error}");
+    ensure!((2400..2700).contains(&waited.as_millis()), "the refusal came after {waited:?}");
+
+    let healing = async {
+        api.env.sleep(Duration::from_secs(1)).await;
+        net.heal();
+    };
+    let (written, ()) = futures::future::join(write_within(&api, PATIENCE), healing).await;
+    written.context("a write during which the views catch up")
+}
+
+/// Sends one blind write, once.
+async fn write_within(api: &ApiNode, timeout: Duration) -> Result<(), CallError> {
+    let mut facts = Builder::new();
+    let fact = ["urn:api", "urn:p", "urn:o"].map(|iri| Term::Iri(iri.to_owned()));
+    facts.insert(fact, None).expect("the terms are valid");
+
+    let Version { epoch, index } = api.version;
+    let id = TransactionId::new(index, api.env.random_u128());
+    let command = Command::Transact(facts.build(epoch, id, index, Vec::new())).encode();
+    api.peer.ask(&ApiTransact { command, wait: false }, api.env.now() + timeout).await.map(drop)
+}

@@ -1,0 +1,172 @@
+//! Clears commit beside steady writers into the same graphs, and lose no setting, shape or receipt.
+
+use super::site::{OWNER, PATIENCE, Quad, Setup, Site, insert_data, with_receipt};
+use anyhow::{Context, Result, ensure};
+use beam_client::{Client, ClientError, Statement};
+use beam_tests::{ms, seconds};
+use beam_wire::Code;
+use beam_wire::command::SPARING_FORMAT;
+use std::cell::Cell;
+
+const GRAPHS: [Option<&str>; 3] = [None, Some("urn:g"), Some("urn:other")];
+
+/// Each clear, and the graphs that it empties.
+const CLEARS: [(Clear, &[Option<&str>]); 5] = [
+    (Clear::Update("DROP ALL"), &GRAPHS),
+    (Clear::Update("DROP NAMED"), &[Some("urn:g"), Some("urn:other")]),
+    (Clear::Update("CLEAR DEFAULT"), &[None]),
+    (Clear::Update("CLEAR GRAPH <urn:g>"), &[Some("urn:g")]),
+    (Clear::BulkOfAll, &GRAPHS),
+];
+
+#[derive(Clone, Copy, Debug)]
+enum Clear {
+    Update(&'static str),
+    BulkOfAll,
+}
+
+/// Whether a write has an idempotency key, and with it a condition and a receipt.
+#[derive(Clone, Copy, Debug)]
+enum Key {
+    Without,
+    With,
+}
+
+impl Key {
+    fn receipts(self) -> usize {
+        match self {
+            Key::Without => 0,
+            Key::With => 1,
+        }
+    }
+}
+
+#[test]
+fn clears_commit_beside_steady_writers() {
+    Setup::default().run(without_and_with_shapes);
+}
+
+#[test]
+fn clears_commit_beside_steady_writers_in_format_3() {
+    Setup { format: SPARING_FORMAT - 1, ..Setup::default() }.run(without_and_with_shapes);
+}
+
+#[test]
+fn repeated_conflicts_of_an_update_end_as_a_conflict() {
+    Setup::default().run(async |site| {
+        let count = format!("SELECT (COUNT(*) AS ?n) {{ ?s <{OWNER}> ?o }}");
+        let update = format!("INSERT {{ <urn:all> <urn:count> ?n }} WHERE {{ {count} }}");
+        let client = site.admin.within(seconds(3));
+
+        let (updated, _) = beside_writers(&site, Key::Without, client.update(&update)).await?;
+        let error = updated.err().context("the update has found a gap between the writers")?;
+        ensure!(error.code() == Some(Code::Conflict), "{error:?}");
+        Ok(())
+    });
+}
+
+async fn without_and_with_shapes(site: Site) -> Result<()> {
+    site.admin.set_prefix("ex", "http://example.org/").await?;
+    check_all(&site).await.context("without shapes")?;
+
+    site.store_shapes().await?;
+    check_all(&site).await.context("with shapes")
+}
+
+async fn check_all(site: &Site) -> Result<()> {
+    for writers in [Key::Without, Key::With] {
+        for own in [Key::Without, Key::With] {
+            for (clear, emptied) in CLEARS {
+                let checked = Box::pin(check(site, clear, emptied, own, writers)).await;
+                checked.with_context(|| format!("{clear:?} {own:?} a key, beside writers {writers:?} keys"))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn check(site: &Site, clear: Clear, emptied: &[Option<&str>], own: Key, writers: Key) -> Result<()> {
+    let earlier = in_each_graph(site);
+    site.insert(&earlier).await?;
+    let [settings, shapes] = site.system_facts().await?;
+
+    let (cleared, receipts) = beside_writers(site, writers, send_clear(&site.admin, clear, own)).await?;
+    cleared?;
+
+    let data = site.data().await?;
+    for (graph, quad) in GRAPHS.iter().zip(&earlier) {
+        ensure!(data.contains(quad) != emptied.contains(graph), "the graph {graph:?} has the wrong facts");
+    }
+
+    let expected = [settings + receipts + own.receipts(), shapes];
+    let found = site.system_facts().await?;
+    ensure!(found == expected, "the settings and the shapes have {found:?} facts, not {expected:?}");
+    Ok(())
+}
+
+fn in_each_graph(site: &Site) -> [Quad; 3] {
+    GRAPHS.map(|graph| Quad::new(&site.new_iri(), OWNER, "urn:ann", graph))
+}
+
+/// Does some work while two writers take turns. Returns its result, and the number of receipts that they committed.
+async fn beside_writers<T>(site: &Site, key: Key, work: impl Future<Output = T>) -> Result<(T, usize)> {
+    let env = site.admin.env();
+    let is_over = Cell::new(false);
+
+    let first = write_until(site, key, &is_over);
+    let second = async {
+        env.sleep(ms(30)).await;
+        write_until(site, key, &is_over).await
+    };
+    let working = async {
+        env.sleep(ms(50)).await;
+        let result = work.await;
+        is_over.set(true);
+        result
+    };
+
+    let (first, second, result) = futures::future::join3(first, second, working).await;
+    Ok((result, first? + second?))
+}
+
+/// Returns the number of receipts that it has committed.
+async fn write_until(site: &Site, key: Key, is_over: &Cell<bool>) -> Result<usize> {
+    let mut receipts = 0;
+    while !is_over.get() {
+        let sent = Box::pin(send_update(&site.writer, &insert_data(&in_each_graph(site)), key)).await;
+        match (sent, key) {
+            (Ok(()), _) => receipts += key.receipts(),
+            // A clear by name conflicts once with each condition that is under way.
+            (Err(error), Key::With) if error.code() == Some(Code::Conflict) => {}
+            (Err(error), _) => return Err(error).context("a steady writer"),
+        }
+    }
+    Ok(receipts)
+}
+
+async fn send_clear(client: &Client, clear: Clear, key: Key) -> Result<(), ClientError> {
+    if let Clear::Update(sparql) = clear {
+        return send_update(client, sparql, key).await;
+    }
+
+    let mut bulk = client.bulk().await?;
+    bulk.clear_all();
+    match key {
+        Key::Without => bulk.commit().await.map(drop),
+        Key::With => {
+            let condition = with_receipt(client, client.env().random_u128()).await?;
+            bulk.commit_if(&condition, PATIENCE).await.map(drop)
+        }
+    }
+}
+
+async fn send_update(client: &Client, sparql: &str, key: Key) -> Result<(), ClientError> {
+    match key {
+        Key::Without => client.update(sparql).await.map(drop),
+        Key::With => {
+            let (_, id) = client.new_id().await?;
+            let condition = with_receipt(client, id.random).await?;
+            client.update_if(id, &Statement::new(sparql), &condition, false).await.map(drop)
+        }
+    }
+}
