@@ -44,6 +44,9 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// How often a starting node is asked whether its log has a leader.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
+/// How long a new database may take for its first write, which waits for all roles to start. A load is as patient.
+const INITIALIZE_WITHIN: Duration = Duration::from_secs(300);
+
 /// A query that only a view can answer, and that costs one look-up.
 const PROBE: &str = "ASK { <urn:beam:ready> ?p ?o }";
 /// The pause after that query has failed.
@@ -221,7 +224,8 @@ impl<'a> Start<'a> {
     async fn prepare(&self, mut state: State, files: Vec<PathBuf>) -> Result<()> {
         let client = &self.client;
         if state.is_new {
-            client.set_union_default_graph(true).await.context("cannot initialize the database")?;
+            let patient = client.within(INITIALIZE_WITHIN);
+            patient.set_union_default_graph(true).await.context("cannot initialize the database")?;
             state.is_new = false;
             state.save()?;
         }

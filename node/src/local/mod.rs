@@ -4,6 +4,7 @@
 //! Killing a node aborts all its tasks at one instant and closes its socket without a message, as the loss of a machine would. Unsynced
 //! writes survive, though; the simulation covers their loss.
 
+mod dns;
 pub mod edit;
 pub mod lock;
 pub mod ports;
@@ -17,8 +18,9 @@ use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions, config};
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::{Dns, Env, Sizes, Task};
-use beam_wire::topology::{LiveTopology, Topology, TopologyDns, TopologyFile};
+use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{ClientRole, Identity, Name, Role};
+use dns::LocalDns;
 use futures::future::{FutureExt, join_all, pending, select_all};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -82,7 +84,8 @@ impl Local {
         if let Some(address) = dns.into() {
             let server = DnsServer::start(&env, &local.topology, address).await;
             let server = server.context("cannot start the DNS server")?;
-            local.resolver = Arc::new(Resolver::new(&[server.address()])?);
+            let resolver = Arc::new(Resolver::new(&[server.address()])?);
+            local.resolver = Arc::new(LocalDns::asking(&local.live, resolver));
             local.dns = Some(Arc::new(server));
         }
         local.run(&env).await
@@ -106,7 +109,7 @@ impl Local {
         Local {
             backup: None,
             own: topology.nodes.iter().map(|node| node.name.clone()).collect(),
-            resolver: Arc::new(TopologyDns::following(live.clone())),
+            resolver: Arc::new(LocalDns::without_server(&live)),
             live,
             topology: Arc::new(topology),
             directory: directory.to_owned(),
@@ -308,4 +311,28 @@ pub fn certify(env: &Env, topology: &Topology, certs: &Path) -> Result<()> {
     let identities: Vec<Identity> = nodes.chain(clients).collect();
     beam_certs::ensure(env, certs, cluster, &identities)?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// On a busy machine, `beam dev` gave up with "DNS timed out" when it connected its gateway.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_client_connects_while_the_dns_server_does_not_answer() {
+        let home = tempfile::tempdir().unwrap();
+        let datacenter = Name::new("va").unwrap();
+        let topology = Topology::parse(&template::single_node(&datacenter).unwrap(), "topology.toml").unwrap();
+        let wan = Wan::new(Lab::None, &topology).unwrap();
+        let any_port = SocketAddr::from(([127, 0, 0, 1], 0));
+        let mut cluster = Box::pin(Local::start(topology, home.path(), any_port, wan)).await.unwrap();
+
+        // The server stops when it is dropped.
+        cluster.dns = None;
+        let client = cluster.connect(&datacenter, std::slice::from_ref(&datacenter)).await.unwrap();
+        client.api_load().await.unwrap();
+
+        client.close().await;
+        cluster.stop().await;
+    }
 }
