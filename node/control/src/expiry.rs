@@ -8,7 +8,7 @@ use futures::future::join_all;
 use std::time::Duration;
 
 /// How long a node may take to connect. Others report it if it does not respond.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node whose certificate expires before long.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -44,6 +44,7 @@ mod serve;
 mod service;
 mod shell;
 mod signals;
+mod software;
 mod sparql;
 mod status;
 mod suspects;

@@ -2,6 +2,7 @@
 
 use super::connect::Connection;
 use super::plural::count;
+use super::software::{self, NodeSoftware};
 use super::{Exit, Output, UNHEALTHY, runtime};
 use anyhow::Result;
 use beam_client::{ApiHealthReply, Client, ClientError, Past, Suspect};
@@ -56,10 +57,10 @@ pub fn run(args: Args) -> Result<()> {
         // The findings say why it is unknown.
         let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
         let (status, checks) = (status?, checks?);
-        let (log, expiring) = node_reports(&args.connection, checks.is_none()).await?;
-        anyhow::Ok((status, load?, checks, quarantined?, past, backups, topology, (log, expiring, configs?)))
+        let direct = node_reports(&args.connection, checks.is_none()).await?;
+        anyhow::Ok((status, load?, checks, quarantined?, past, backups, topology, (direct, configs?)))
     })?;
-    let (log, expiring, configs) = of_nodes;
+    let (NodeReports { log, expiring, versions }, configs) = of_nodes;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
     let reports = Reports {
         status: &status,
@@ -76,9 +77,11 @@ pub fn run(args: Args) -> Result<()> {
     let health = diagnose(&reports);
     match args.output {
         Output::Json => {
-            println!("{}", serde_json::to_string_pretty(&document(&status, reported_load, &health))?);
+            let mut whole = document(&status, reported_load, &health);
+            whole["nodes"] = software::document(&versions);
+            println!("{}", serde_json::to_string_pretty(&whole)?);
         }
-        Output::Table => print(&reports, &health),
+        Output::Table => print(&reports, &health, &versions),
     }
     if health.findings.iter().any(Finding::is_outage) {
         let why = match health.severity() {
@@ -118,17 +121,29 @@ async fn quarantined(client: &Client) -> Result<Vec<Suspect>> {
     }
 }
 
-/// What log nodes report, if they are to be asked, and which nodes have certificates that expire. Only administrators learn either.
-async fn node_reports(connection: &Connection, asks_log: bool) -> Result<(Vec<LogStatusReply>, Vec<Expiring>)> {
+/// What the command learns from the nodes themselves, and not through an api node.
+#[derive(Default)]
+struct NodeReports {
+    log: Vec<LogStatusReply>,
+    expiring: Vec<Expiring>,
+    versions: Vec<NodeSoftware>,
+}
+
+/// Connects to all nodes, and asks log nodes for details if `asks_log`. Only administrators get any reports.
+async fn node_reports(connection: &Connection, asks_log: bool) -> Result<NodeReports> {
     let (peers, directory, log, env) = match connection.open_nodes().await {
-        Err(error) if is_denied(&error) => return Ok((Vec::new(), Vec::new())),
+        Err(error) if is_denied(&error) => return Ok(NodeReports::default()),
         opened => opened?,
     };
     let deadline = env.now() + LOG_TIMEOUT;
     let nodes = if asks_log { log.nodes() } else { Vec::new() };
     let asked = nodes.iter().map(|node| async { (&node.node, log.status(&node.node, deadline).await) });
     let mut reported = Vec::new();
-    let (answers, expiring) = tokio::join!(futures::future::join_all(asked), survey(&env, &peers, &directory));
+    let (answers, expiring, versions) = tokio::join!(
+        futures::future::join_all(asked),
+        survey(&env, &peers, &directory),
+        software::survey(&env, &peers, &directory)
+    );
     for (node, answer) in answers {
         match answer {
             Ok(status) => reported.push(status),
@@ -136,14 +151,14 @@ async fn node_reports(connection: &Connection, asks_log: bool) -> Result<(Vec<Lo
             Err(e) => tracing::debug!("{node} reports no details: {e}"),
         }
     }
-    Ok((reported, expiring))
+    Ok(NodeReports { log: reported, expiring, versions })
 }
 
 fn is_denied(error: &anyhow::Error) -> bool {
     error.downcast_ref::<CallError>().is_some_and(|error| error.code == Code::Denied)
 }
 
-fn print(reports: &Reports<'_>, health: &Health) {
+fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware]) {
     let Reports { status, load, .. } = *reports;
     let mut log = Table::new();
     log.load_style(presets::NOTHING).set_header(["LOG", "DATACENTER", "ROLE", "FIRST", "LAST", "COMMITTED", "SIZE"]);
@@ -173,6 +188,9 @@ fn print(reports: &Reports<'_>, health: &Health) {
     }
     println!("{views}\n");
 
+    for line in software::lines(versions) {
+        println!("{line}");
+    }
     for witness in &health.witnesses {
         println!("datacenter `{witness}` is a witness: it votes, and has no views");
     }

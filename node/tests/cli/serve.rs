@@ -79,6 +79,19 @@ fn an_empty_folder_becomes_a_healthy_database_that_loads_each_file_once() {
 }
 
 #[test]
+fn the_status_has_the_version_of_the_program() {
+    let home = Home::empty(BEAM).unwrap();
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(succeeds(&home.run(&["--version"])), format!("beam {version}\n"));
+
+    let _server = serve(&home, &[]);
+    let status = succeeds(&home.run(&["status"]));
+    assert!(status.contains(&format!("software {version} on every node")), "{status}");
+    let status = json_of(&home, &["status", "--json"]);
+    assert_eq!(status["nodes"][0]["software"], json!(version), "{status}");
+}
+
+#[test]
 fn settings_are_shown_and_changed() {
     let home = Home::empty(BEAM).unwrap();
     let _server = serve(&home, &[]);
