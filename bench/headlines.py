@@ -1,0 +1,280 @@
+#!/usr/bin/env python3
+"""Measures the headline figures with beam-bench, and prints them as a section of Markdown.
+
+    cargo build --release -p beam-bench
+    bench/headlines.py --wordnet DIR > figures.md
+
+parts:
+  broad    101 kinds of queries and updates on generated facts, compared with Virtuoso
+  wordnet  24 queries on WordNet, and its load, compared with Virtuoso; needs --wordnet
+  http     small queries and a large result over HTTP, compared with the SDK and with oxigraph
+  wan      writes and reads in three datacenters, compared with their round trips and with etcd
+  cuts     the pause of writes when the leader or its datacenter is lost
+  storage  load rate, disk space and restart of a view, compared with Virtuoso and oxigraph
+
+`http` and `storage` use WordNet if it is given, and generated facts otherwise. By default all parts but `storage` run,
+in about 10 minutes on 2 cores. With --full all parts run, with more turns, in under 30 minutes.
+If a part fails, the others still run, and the exit code is 1.
+"""
+
+import argparse
+import contextlib
+import json
+import os
+import platform
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+Json = Any
+
+TARGET = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).resolve().parent.parent / "target"))
+# A fixed seed gives every run the same facts and constants.
+GENERATED = ["--facts", "2", "--seed", "1798712196"]
+# No part needs half of this time, unless it hangs.
+PART_SECONDS_MAX = 900
+# Each peer has a program, an option that prints its version, and a package.
+PEERS = {
+    "virtuoso": ("virtuoso-t", "-?", "Debian's virtuoso-opensource-7-bin"),
+    "oxigraph": ("oxigraph", "--version", "PyPI's oxigraph"),
+    "etcd": ("etcd", "--version", "Debian's etcd-server"),
+}
+
+
+class Failure(Exception):
+    """A part has no figures, or some of its requests have failed."""
+
+
+def number(value: float | None) -> str:
+    if value is None:
+        return "none"
+    return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def row(name: str, value: float | None, unit: str, others: dict[str, float | None]) -> str:
+    compared = []
+    for other, theirs in others.items():
+        ratio = f" ({value / theirs:.2f})" if value and theirs else ""
+        compared.append(f"{other}: {number(theirs)}{ratio}")
+    return f"| {name} | {number(value)} {unit} | {'; '.join(compared)} |"
+
+
+def rows_named(pattern: str, document: Json) -> Iterator[str]:
+    """Returns the figures whose names match. A figure that is reported once for each peer gets one row."""
+    figures: dict[tuple[str, float, str], dict[str, float | None]] = {}
+    for figure in document["figures"]:
+        if re.search(pattern, figure["name"]):
+            others = figures.setdefault((figure["name"], figure["value"], figure["unit"]), {})
+            others |= {other["name"]: other["value"] for other in (figure["floor"], figure["peer"]) if other}
+
+    for (name, value, unit), others in figures.items():
+        name = re.sub(r"M in (\d+):", r"M facts, \1 partitions:", name).replace(" 1 partitions", " 1 partition")
+        yield row(name, value, unit, others)
+
+
+def median_ms(latency: Json) -> float | None:
+    median = latency["percentiles"]["p50"]
+    return float(median["ms"]) if median else None
+
+
+@dataclass
+class Part:
+    """One part's run. It collects the commands, with short names in place of this machine's paths."""
+
+    name: str
+    options: argparse.Namespace
+    commands: list[str] = field(default_factory=list)
+    short_names: dict[str, str] = field(default_factory=dict)
+    peers: list[str] = field(default_factory=list)
+
+    def path(self, path: Path, short_name: str) -> str:
+        self.short_names[str(path)] = short_name
+        return str(path)
+
+    def peer(self, name: str) -> list[str]:
+        _, version_option, package = PEERS[name]
+        program = shutil.which(getattr(self.options, name))
+        if program is None:
+            raise Failure(f"{name} is missing: install {package}, or name its program with --{name}")
+
+        printed = subprocess.run([program, version_option], capture_output=True, text=True, check=False)
+        version = re.search(r"\d+\.\d+\.\d+", printed.stdout + printed.stderr)
+        self.peers.append(f"{name} {version[0]}" if version else name)
+        return [f"--{name}", self.path(Path(program).absolute(), "PATH")]
+
+    def facts(self) -> str:
+        if self.options.wordnet:
+            return self.path(self.options.wordnet / "oewn.nt.zst", "oewn.nt.zst")
+        directory = self.options.output / "generated"
+        self.run("broad", *GENERATED, "--write", self.path(directory, "generated"))
+        return self.path(directory / "facts.nq", "generated/facts.nq")
+
+    def unless_full(self, *arguments: str) -> list[str]:
+        return [] if self.options.full else list(arguments)
+
+    def run(self, *arguments: str) -> str:
+        self.commands.append(shlex.join(["beam-bench", *(self.short_names.get(word, word) for word in arguments)]))
+        command = [str(self.options.bench), *arguments, "--json"]
+        print(f"$ {shlex.join(command)}", file=sys.stderr)
+
+        result: Path = self.options.output / f"{self.name}.json"
+        with result.open("w") as output, subprocess.Popen(command, stdout=output, start_new_session=True) as process:
+            try:
+                code = process.wait(PART_SECONDS_MAX)
+            except subprocess.TimeoutExpired:
+                raise Failure(f"beam-bench has not ended within {PART_SECONDS_MAX} s") from None
+            finally:
+                # Servers that a failed benchmark leaves behind would slow the next part down.
+                with contextlib.suppress(ProcessLookupError):
+                    os.killpg(process.pid, signal.SIGKILL)
+        if code != 0:
+            raise Failure(f"beam-bench has ended with exit code {code}")
+        return result.read_text()
+
+    def measure(self, *arguments: str) -> Json:
+        return json.loads(self.run(*arguments))
+
+
+def broad(part: Part) -> Iterator[str]:
+    document = part.measure("broad", *GENERATED, *part.unless_full("--turns", "3"), *part.peer("virtuoso"))
+    yield from rows_named("geometric mean|: above|equal answers$|differs|fails", document)
+    if any(rows_named("fails in Beam", document)):
+        raise Failure("some queries have failed in Beam")
+
+
+def wordnet(part: Part) -> Iterator[str]:
+    queries = part.path(part.options.wordnet / "queries", "QUERIES")
+    sizes = part.unless_full("--partitions", "1")
+    document = part.measure("query", part.facts(), queries, *sizes, *part.peer("virtuoso"))
+    yield from rows_named("geometric mean|loaded|results equal|differs", document)
+
+
+def http(part: Part) -> Iterator[str]:
+    sizes = part.unless_full("--turns", "5", "--in-flight", "1,16,32,128")
+    document = part.measure("http", part.facts(), *sizes, *part.peer("oxigraph"))
+    yield from rows_named(", 1 in flight|at its best|turn by turn|a result of", document)
+
+
+def wan(part: Part) -> Iterator[str]:
+    seconds = "2" if part.options.full else "1"
+    document = part.measure("wan", "--seconds", seconds, "--in-flight", "1", *part.peer("etcd"))
+    etcd = {(latency["operation"], latency["datacenter"]): median_ms(latency) for latency in document["etcd"]}
+
+    names = {"write": "write a fact", "latest": "look up, `Latest`", "recent": "look up, `Recent`"}
+    for latency in document["latencies"]:
+        operation = latency["operation"]
+        datacenter = latency["datacenter"]
+        if operation in names:
+            others = {"round trip": latency["floor_ms"], "etcd": etcd.get((operation, datacenter))}
+            yield row(f"{names[operation]}, from `{datacenter}`, median", median_ms(latency), "ms", others)
+    if any(latency["failed"] for latency in document["latencies"]):
+        raise Failure("some calls have failed without a fault")
+
+
+def cuts(part: Part) -> Iterator[str]:
+    # The loss of the leader's datacenter is measured whatever --only selects.
+    count = "20" if part.options.full else "7"
+    document = part.measure("wan", "--cuts", count, "--clusters", "4", "--only", "leader in va killed")
+    for cut in document["cuts"]:
+        if cut["call"] == "http-write":
+            name = f"{cut['cut']}: longest time between two writes from `{cut['datacenter']}`"
+            unit = f"ms at the median, {number(cut['worst_ms'])} at worst, {cut['failed']} failed"
+            yield row(name, cut["median_ms"], unit, {"without a fault": cut["before_ms"]})
+
+
+def storage(part: Part) -> Iterator[str]:
+    document = part.measure("segments", part.facts(), "--copies", "1", *part.peer("virtuoso"), *part.peer("oxigraph"))
+    yield from rows_named("loaded and applied|on disk|peak memory|serving after|bootstrap", document)
+
+
+PARTS: dict[str, Callable[[Part], Iterator[str]]] = {
+    part.__name__: part for part in (broad, wordnet, http, wan, cuts, storage)
+}
+
+
+def report(part: Part) -> bool:
+    """Runs a part, prints its section at once, and returns whether it has succeeded."""
+    began = time.monotonic()
+    rows: list[str] = []
+    problem = None
+    try:
+        rows += PARTS[part.name](part)
+        if not rows:
+            problem = "beam-bench has reported none of the expected figures"
+    except (Failure, OSError) as error:
+        problem = str(error)
+    except (LookupError, TypeError, ValueError) as error:
+        problem = f"the output of beam-bench has an unknown form: {error!r}"
+
+    paragraphs = [f"### {part.name}", "\n".join(f"    {command}" for command in part.commands)]
+    if rows:
+        paragraphs.append("\n".join(["| figure | Beam | floor or peer |", "| --- | --- | --- |", *rows]))
+        peers = f", with {' and '.join(part.peers)}" if part.peers else ""
+        paragraphs.append(f"This part took {time.monotonic() - began:.0f} s{peers}.")
+    if problem:
+        paragraphs.append(f"**FAILED:** {problem}.")
+    print("\n" + "\n\n".join(filter(None, paragraphs)), flush=True)
+    return problem is None
+
+
+def host() -> str:
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    processor = model[1] if model else platform.machine()
+    cores = len(os.sched_getaffinity(0))
+    memory_gib = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
+    return f"{cores} cores of {processor}, with {memory_gib:.0f} GiB of memory and Linux {platform.release()}"
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("parts", nargs="*", metavar="PART", help="run only these parts, in this order")
+    add("--full", action="store_true", help="take more turns, and measure WordNet with two partitions too")
+    add("--wordnet", type=Path, metavar="DIR", help="the directory with oewn.nt.zst and queries/")
+    add("--bench", type=Path, default=TARGET / "release/beam-bench", metavar="PATH", help="by default the release's")
+    add("--output", type=Path, default=TARGET / "headlines", metavar="DIR", help="keeps all figures, as PART.json")
+    for name, (program, _, package) in PEERS.items():
+        add(f"--{name}", default=program, metavar="PATH", help=f"`{program}` of {package}; by default on PATH")
+    options = parser.parse_args()
+
+    options.bench = options.bench.absolute()
+    if not shutil.which(options.bench):
+        parser.error(f"{options.bench} is missing: run `cargo build --release -p beam-bench`")
+    if unknown := set(options.parts) - set(PARTS):
+        parser.error(f"there is no part {min(unknown)}: choose from {', '.join(PARTS)}")
+    if "wordnet" in options.parts and not options.wordnet:
+        parser.error("the part wordnet needs --wordnet")
+    if options.wordnet and not (options.wordnet / "oewn.nt.zst").is_file():
+        parser.error(f"{options.wordnet} has no oewn.nt.zst")
+
+    is_default = {"wordnet": options.wordnet is not None, "storage": options.full}
+    options.parts = options.parts or [name for name in PARTS if is_default.get(name, True)]
+    return options
+
+
+def main() -> None:
+    options = parse_options()
+    options.output.mkdir(parents=True, exist_ok=True)
+    # SIGTERM must end the benchmark too, as Ctrl-C does.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+    version = subprocess.check_output([options.bench, "--version"], text=True).split()[1]
+    print(f"## Headline figures\n\nBeam {version} ran on {host()}.")
+    print("All nodes, their clients and the peer shared these cores.")
+    print("A number in brackets is Beam's figure divided by that of the floor or the peer.", flush=True)
+
+    failed = [name for name in options.parts if not report(Part(name, options))]
+    if failed:
+        sys.exit(f"These parts have failed: {', '.join(failed)}")
+
+
+if __name__ == "__main__":
+    main()
