@@ -61,7 +61,10 @@ pub async fn erase(env: &Env, log: &RemoteLog, views: &RemoteViews, deadline: In
     }
     let nodes: BTreeMap<&Name, &View> = table.iter().map(|view| (&view.node, view)).collect();
     if nodes.is_empty() {
-        return Err(CallError::elsewhere(Code::Unavailable, "erasing is not complete: DNS names no view"));
+        return Err(CallError::elsewhere(
+            Code::Unavailable,
+            "erasing is not complete: neither the topology nor DNS names a view",
+        ));
     }
     let logs: Vec<Name> = log.nodes().iter().map(|address| address.node.clone()).collect();
     let sealed =
