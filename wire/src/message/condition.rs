@@ -83,6 +83,16 @@ impl Receipt {
         Term::Iri(format!("{SHELF_PREFIX}{shelf}"))
     }
 
+    /// The first receipt that a transaction inserts.
+    #[doc(hidden)]
+    pub fn inserted_by(Transact { terms, inserts, .. }: &Transact) -> Option<[&Term; 3]> {
+        let graph = Receipt::graph();
+        let term = |position: u32| &terms[position as usize];
+        let mut receipts = inserts.iter().filter(|fact| Receipt::has_predicate(term(fact.predicate)));
+        let receipt = receipts.find(|fact| fact.graph.map(term) == Some(&graph))?;
+        Some([receipt.subject, receipt.predicate, receipt.object].map(term))
+    }
+
     /// Whether a fact with this predicate is a receipt. Every writer may insert and delete those.
     pub fn has_predicate(predicate: &Term) -> bool {
         matches!(predicate, Term::Iri(iri) if iri.starts_with(SHELF_PREFIX))

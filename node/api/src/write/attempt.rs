@@ -6,7 +6,8 @@ use super::shapes::Known;
 use super::validate::Validation;
 use super::{Order, PlannedWrite, Writes};
 use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
-use beam_wire::{CallError, LogIndex, TransactionId, Version};
+use beam_wire::message::condition::Receipt;
+use beam_wire::{CallError, LogIndex, Term, TransactionId, Version};
 use bytes::Bytes;
 use tokio::sync::MutexGuard;
 
@@ -119,11 +120,16 @@ impl<'a> Underway<'a> {
         self.writes.versions.existing(Version { index: self.write.reads.index, ..at }, self.order.deadline).await
     }
 
-    /// Appends an empty entry that cannot commit. Its verdict shows whether anything else stands against the write.
+    /// Appends an entry that cannot commit. Its verdict shows whether anything else stands against the write.
     pub async fn probe(&mut self) -> Result<Ended, CallError> {
         let PlannedWrite { epoch, id, reads, .. } = &self.write;
-        let empty = Builder::new().build(*epoch, *id, reads.index, reads.paths.clone());
-        self.send(Sent::Probe, Command::Transact(empty).encode(), DependsOn::Views).await
+        let mut facts = Builder::new();
+        // Views judge the read of a key by a rule of its own if the entry has its receipt.
+        if let Some(receipt) = Receipt::inserted_by(&self.write.draft(self.last_entry)?.command.transact) {
+            facts.insert(receipt.map(Term::clone), Some(Receipt::graph())).expect("a decoded fact is valid");
+        }
+        let probe = facts.build(*epoch, *id, reads.index, reads.paths.clone());
+        self.send(Sent::Probe, Command::Transact(probe).encode(), DependsOn::Views).await
     }
 
     /// Lets other writers pause, and probes. If the mark is fenced off, another one has had the same effect.

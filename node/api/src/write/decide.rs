@@ -1,7 +1,7 @@
 //! Decides what follows a verdict. There is no I/O here, and no clock.
 //!
 //! A conflict may come from the reads of the route, and then the plan is outdated. Or it comes from those of the stages,
-//! which only have to run again. A *probe* tells them apart: an empty entry with the write's id and the route's reads,
+//! which only have to run again. A *probe* tells them apart: an entry with the write's id and the route's reads,
 //! whose fence never lets it commit.
 //!
 //! A probe also confirms a refusal by the shapes. That would be wrong at an outdated version, for a write that is

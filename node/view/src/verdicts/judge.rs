@@ -13,8 +13,9 @@ use super::write_history::{SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, h
 use crate::storage::{ClearedGraphs, Rules, StorageError};
 use beam_wire::command::{
     AccessPath, Bulk, Command, CommandError, FORMAT, FactRef, Fence, Genesis, JOINED_BYTES_MAX, LIMITS_FORMAT,
-    NewEpoch, Part, Rejection, Stamp, Transact, Verdict,
+    NewEpoch, Part, Rejection, SPARING_FORMAT, Stamp, Transact, Verdict,
 };
+use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::Entry;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Point, SetHash, Term, TermId, TransactionId};
@@ -399,7 +400,15 @@ impl VerdictState {
         if let Some(verdict) = self.id_refusal(index, rules, id) {
             return Some(verdict);
         }
-        let written = reads.iter().map(|hash| self.history.last_write(*hash));
+        // A writer reads the key of its receipt to see that it is unused, which no clear can change.
+        let has_missed_clear = !reads.is_empty() && self.history.cleared() > *read_index;
+        let receipt =
+            if has_missed_clear && rules.format >= SPARING_FORMAT { Receipt::inserted_by(transact) } else { None };
+        let own_key = receipt.map(|[key, ..]| AccessPath::Subject(TermId::of(key)).hash());
+        let written = reads.iter().map(|hash| match Some(*hash) == own_key {
+            true => self.history.last_single_write(*hash),
+            false => self.history.last_write(*hash),
+        });
         let seen = if is_planted(Bug::ConflictOffByOne) { read_index.next() } else { *read_index };
         let conflict = written.into_iter().find(|with| *with > seen).map(|with| Verdict::Conflict { with });
         conflict.or((!fence.admits(self.marked, index)).then_some(Verdict::Rejected(Rejection::Fenced)))

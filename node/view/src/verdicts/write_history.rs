@@ -58,8 +58,13 @@ impl WriteHistory {
 
     /// The last committed write of something with this hash, or with another hash of the same slot.
     pub fn last_write(&self, hash: u64) -> LogIndex {
+        self.last_single_write(hash).max(self.cleared())
+    }
+
+    /// As [`WriteHistory::last_write`], without clears.
+    pub(super) fn last_single_write(&self, hash: u64) -> LogIndex {
         let slot = (hash & (self.slots.len() as u64 - 1)) as usize;
-        LogIndex(self.slots[slot].load(Ordering::Acquire)).max(self.cleared())
+        LogIndex(self.slots[slot].load(Ordering::Acquire))
     }
 
     /// The number of chunks.

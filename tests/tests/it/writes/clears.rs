@@ -136,8 +136,8 @@ async fn write_until(site: &Site, key: Key, is_over: &Cell<bool>) -> Result<usiz
         let sent = Box::pin(send_update(&site.writer, &insert_data(&in_each_graph(site)), key)).await;
         match (sent, key) {
             (Ok(()), _) => receipts += key.receipts(),
-            // A clear by name conflicts once with each condition that is under way.
-            (Err(error), Key::With) if error.code() == Some(Code::Conflict) => {}
+            // Before format 4, a clear by name conflicts once with each key that is under way.
+            (Err(error), Key::With) if site.format < SPARING_FORMAT && error.code() == Some(Code::Conflict) => {}
             (Err(error), _) => return Err(error).context("a steady writer"),
         }
     }

@@ -66,6 +66,8 @@ fn shrink(topology: &mut Topology, partitions: u32) {
 pub struct Site {
     pub admin: Client,
     pub writer: Client,
+    /// The command format in force.
+    pub format: u16,
 }
 
 impl Site {
@@ -79,7 +81,7 @@ impl Site {
         let admin = cluster.client(&name("va"), &[name("va")], ClientRole::Admin).await?;
         let writer = cluster.client(&name("va"), &[name("va")], ClientRole::Writer).await?;
         admin.within(seconds(120)).query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
-        Ok(Site { admin, writer })
+        Ok(Site { admin, writer, format })
     }
 
     /// Puts a shape in force that allows each subject one [`OWNER`].
