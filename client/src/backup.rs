@@ -36,6 +36,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::api_load`].
+    #[doc(hidden)]
     pub async fn backup_details(&self) -> Result<Vec<BackupDetails>, ClientError> {
         match self.ask_any(&ApiBackupDetails { archived: None }).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),

@@ -116,12 +116,14 @@ pub use beam_wire::ids::{Epoch, LogIndex, Position, TransactionId, Version};
 pub use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply};
 pub use beam_wire::message::backup::BackupStatus;
 pub use beam_wire::message::condition::{Condition, Receipt};
+#[doc(hidden)]
 pub use beam_wire::message::config::ConfigReport;
 pub use beam_wire::message::contain::{Incident, QueryText, Suspect};
 pub use beam_wire::message::health::ApiHealthReply;
 pub use beam_wire::message::history::{History, OnConflict, Past, Revert, Reverted, Subset, TransactionRecord};
 pub use beam_wire::message::log::Place;
 pub use beam_wire::message::options::RequestOptions;
+#[doc(hidden)]
 pub use beam_wire::message::ownership::BackupDetails;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};

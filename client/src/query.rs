@@ -182,6 +182,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    #[doc(hidden)]
     pub async fn config_reports(&self) -> Result<Vec<ConfigReport>, ClientError> {
         match self.ask_any(&NodeConfig::All).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),

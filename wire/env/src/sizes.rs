@@ -168,6 +168,7 @@ impl Sizes {
 
     /// A count, or a size if that is smaller. The size then counts as reached.
     #[inline]
+    #[doc(hidden)]
     pub fn limit(&self, size: Size, count: usize) -> usize {
         if self.is_exceeded(size, count) { self.get(size) } else { count }
     }

@@ -214,6 +214,7 @@ impl Tasks {
     }
 
     /// Counts and logs a panic that the caller has caught.
+    #[doc(hidden)]
     pub fn caught(&self, name: &str, panic: &(dyn Any + Send)) {
         self.shared.state().panics += 1;
         tracing::error!("{name} panicked: {}", panic_text(panic));

@@ -59,12 +59,14 @@ impl Subset {
     }
 
     /// The graph that it names; none for all graphs.
+    #[doc(hidden)]
     pub fn only_graph(&self) -> Option<&Term> {
         self.graph.as_ref().filter(|graph| **graph != every_graph())
     }
 
     /// Whether a revert by an admin's client undoes settings and shapes among these facts. A client that acts for a
     /// user must ask for that, by naming their graph or by [`Subset::with_settings`], because the user may be no admin.
+    #[doc(hidden)]
     pub fn reverts_settings(&self, user: Option<&Name>) -> bool {
         user.is_none() || self.graph.is_some()
     }

@@ -210,6 +210,7 @@ impl Directory {
     }
 
     /// All nodes, ordered by name. A node with several roles is returned once.
+    #[doc(hidden)]
     pub fn all_nodes(&self) -> Vec<NodeAddress> {
         let table = self.known.table();
         let nodes = table.services.values().flat_map(|service| &service.nodes);

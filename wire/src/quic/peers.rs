@@ -136,6 +136,7 @@ impl Peers {
 
     /// From now on, logs a warning with the reason when attempts to connect to a node have failed for 3 s. The warning
     /// is repeated every 10 minutes, and the end of the outage is logged, too.
+    #[doc(hidden)]
     pub fn log_failures(&self) {
         self.inner.state().outages.get_or_insert_default();
     }
@@ -145,6 +146,7 @@ impl Peers {
     ///
     /// # Errors
     /// If no node answers there, or another one.
+    #[doc(hidden)]
     pub async fn check_address(&self, target: &Target) -> Result<(), CallError> {
         let any_node = Target { node: None, datacenter: None, role: None, addresses: target.addresses.clone() };
         let peer = self.peer(&any_node, Lane::Calls).await?;

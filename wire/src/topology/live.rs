@@ -31,6 +31,7 @@ impl LiveTopology {
     }
 
     /// Why the file that this topology follows is not fully in effect.
+    #[doc(hidden)]
     pub fn unapplied(&self) -> Option<UnappliedTopology> {
         self.unapplied.read(Option::clone)
     }

@@ -48,6 +48,7 @@ pub const SPARING_FORMAT: u16 = 4;
 ///
 /// The body is no [`Command`], so its verdict is [`Rejection::Malformed`] in every release, and it needs no format of
 /// its own. For the same reason, no api node accepts it from a client.
+#[doc(hidden)]
 pub const ERASURE: &[u8] = b"\x01\x00\xfferase";
 
 /// The maximum size of a read set. A transaction that read more uses wider access paths.

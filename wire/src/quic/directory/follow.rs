@@ -24,6 +24,7 @@ impl Directory {
 
     /// As [`Directory::follow`], but keeps the known nodes of a role until one that the new topology has for that role
     /// answers. So mistyped names or addresses do not cut a client off.
+    #[doc(hidden)]
     pub fn follow_checked(&self, topology: &LiveTopology, peers: &Peers) {
         self.start_following(topology, Some(peers.clone()));
     }
