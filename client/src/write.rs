@@ -130,8 +130,16 @@ impl Client {
         counted: bool,
     ) -> Result<(Outcome, Option<Effect>), ClientError> {
         let copies = Copies::default();
-        let request = self.as_update(statement, key.id(), at_least, counted);
-        let CountedOutcome { outcome, effect } = self.send_update(&request, &copies).await?;
+        let mut request = self.as_update(statement, key.id(), at_least, counted);
+        let CountedOutcome { outcome, effect } = match self.send_update(&request, &copies).await {
+            // If no api node knows these options, the cluster has neither settings to protect nor servers to call.
+            Err(ClientError::NodeTooOld { .. }) if request.options.protects_settings || request.options.federates => {
+                request.options.protects_settings = false;
+                request.options.federates = false;
+                self.send_update(&request, &copies).await?
+            }
+            updated => updated?,
+        };
         self.observe(outcome.version);
         if outcome.attempts > 0 {
             let version = match key {

@@ -101,7 +101,7 @@ options! {
         /// The user for whom the client acts. The requests of one user get only a share of an api node.
         5 ignorable tenant: Option<Name>,
         /// SERVICE and LOAD may call the URLs that the operator has listed.
-        6 ignorable federates: bool,
+        6 required federates: bool,
         /// The replies include the read set.
         7 required in_transaction: bool,
     }
@@ -163,7 +163,7 @@ options! {
         /// The user for whom the client acts. The requests of one user get only a share of an api node.
         5 ignorable tenant: Option<Name>,
         /// SERVICE and LOAD may call the URLs that the operator has listed.
-        6 ignorable federates: bool,
+        6 required federates: bool,
         /// The update reads this version or a newer one.
         7 required at_least: Option<Version>,
         /// The reply says how many facts have changed.

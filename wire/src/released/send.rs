@@ -180,8 +180,10 @@ fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Trans
     let options =
         RequestOptions { union_default_graph, protects_settings, tenant, federates, infer, purpose: Purpose::Answer };
     // A node without settings would let any writer change their graph.
-    let needs_options =
-        condition.is_some() || needs_settings(&sparql, &scope, &options) || sparql.contains(SETTINGS_GRAPH);
+    let needs_options = condition.is_some()
+        || protects_settings
+        || needs_settings(&sparql, &scope, &options)
+        || sparql.contains(SETTINGS_GRAPH);
     let update = ApiUpdate { sparql, base_iri, id, at_least };
 
     if peer.has(Kind::ApiUpdateWith) || needs_options {
@@ -193,11 +195,12 @@ fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Trans
     }
 }
 
-/// Whether a node without settings would give a wrong answer. It takes the reserved names for those of empty graphs.
-/// While such a node runs, the database has no settings, so the other options change nothing.
+/// Whether a node without settings would give a wrong answer. It takes the reserved names for those of empty graphs,
+/// and skips a LOAD SILENT. While it runs, the database has no settings, so the other options change nothing.
 fn needs_settings(sparql: &str, scope: &Scope, options: &RequestOptions) -> bool {
     let mut graphs = scope.dataset.iter().flat_map(|dataset| dataset.default.iter().chain(&dataset.named));
     options.union_default_graph == Some(true)
+        || options.federates
         || options.infer == Some(true)
         || options.purpose != Purpose::Answer
         || sparql.contains(RESERVED_NAMES)

@@ -56,7 +56,9 @@ fn a_release_gets_the_whole_meaning_of_a_request_or_refuses_it() {
         (3, plan(inferring())),
         (1, update(UpdateOptions { base_iri: base_iri(), at_least: Some(AT), ..Default::default() })),
         (2, update(UpdateOptions { scope: scope(), counted: true, ..Default::default() })),
-        (3, update(UpdateOptions { condition, protects_settings: true, ..Default::default() })),
+        (3, update(UpdateOptions { federates: true, ..Default::default() })),
+        (3, update(UpdateOptions { protects_settings: true, ..Default::default() })),
+        (3, update(UpdateOptions { condition, ..Default::default() })),
         (1, Encoded::of(&ApiWatchFrom { place: Place::of(AT) })),
         (3, Encoded::of(&ApiBackupDetails { archived: Some(AT) })),
         (

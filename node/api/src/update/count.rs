@@ -13,6 +13,7 @@ use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Fact, Range, TermId, Version};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// How long cleared graphs may take to count.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,7 +29,7 @@ pub(super) async fn are_empty(source: &dyn Source, clears: &[GraphPattern]) -> R
 
 impl Updates {
     /// The number of facts that some clears delete at a version; none if counting takes too long.
-    pub(super) async fn count_cleared(&self, clears: &[GraphPattern], at: Version) -> Option<u64> {
+    pub(super) async fn count_cleared(&self, clears: &[GraphPattern], at: Version, deadline: Instant) -> Option<u64> {
         let has_all_named = clears.iter().any(|graphs| matches!(graphs, GraphPattern::Any | GraphPattern::AnyNamed));
         let has_default = clears.iter().any(|graphs| graphs.matches(&TermId::DEFAULT_GRAPH));
         let named = clears
@@ -46,15 +47,18 @@ impl Updates {
         } else {
             counted.extend(named.into_iter().map(GraphPattern::Named));
         }
-        Some(self.count(&counted, at).await?.saturating_sub(self.count(&spared, at).await?))
+
+        let now = self.env.now();
+        let until = now + COUNT_TIMEOUT.min(deadline.saturating_duration_since(now) / 2);
+        Some(self.count(&counted, at, until).await?.saturating_sub(self.count(&spared, at, until).await?))
     }
 
-    async fn count(&self, graphs: &[GraphPattern], at: Version) -> Option<u64> {
+    async fn count(&self, graphs: &[GraphPattern], at: Version, deadline: Instant) -> Option<u64> {
         if graphs.is_empty() {
             return Some(0);
         }
         let question = CountAll { at, patterns: whole_graphs(graphs) };
-        let counted = self.sources.fanout.ask(&question, self.env.now() + COUNT_TIMEOUT, &Tally::default()).await;
+        let counted = self.sources.fanout.ask(&question, deadline, &Tally::default()).await;
         counted.ok().map(|counted| counted.found.iter().sum())
     }
 }

@@ -25,6 +25,7 @@ use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_quarantine::update_text;
 use beam_wire::command::Verdict;
 use beam_wire::env::Env;
+use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::{CountedOutcome, Effect, Outcome};
 use beam_wire::message::condition::Condition;
 use beam_wire::message::request::{ApiModify, UpdateOptions};
@@ -112,7 +113,11 @@ impl Updates {
         let update = before_writing(&self.env, parsed_by, text.update(&limits, &self.env).err_into().boxed()).await?;
         exposure.set_evaluating(false);
         let web = match update.calls_out {
-            true => Some(Box::pin(self.sources.outside.enter(asked.request.options.federates, deadline)).await?),
+            true => {
+                // While it is held, the update must not keep a turn from the queries that call other servers.
+                self.versions.hold_back(deadline).await?;
+                Some(Box::pin(self.sources.outside.enter(request.options.federates, deadline)).await?)
+            }
             false => None,
         };
 
@@ -147,10 +152,16 @@ impl Updates {
     }
 
     /// The same for changes that are known to be the committed ones.
-    async fn recount(&self, changed: &ChangedFacts, committed: Version, deadline: Instant) -> Option<Effect> {
+    async fn recount(
+        &self,
+        changed: &ChangedFacts,
+        clears: &[GraphPattern],
+        committed: Version,
+        deadline: Instant,
+    ) -> Option<Effect> {
         let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
         let source = self.sources.at(before, reason_by(self.env.now(), deadline));
-        let effect = changed.effect(&source, 0).await;
+        let effect = changed.effect(&source, self.count_cleared(clears, before, source.deadline).await?).await;
         effect.inspect_err(|error| tracing::debug!("the changes at {committed} are not counted: {error}")).ok()
     }
 }
@@ -160,7 +171,7 @@ struct Updating<'a> {
     updates: &'a Updates,
     update: &'a Update,
     asked: Asked<'a>,
-    /// The version of the last plan, unless it is known to have been the latest.
+    /// The version of the last plan, if it was a guess or clears graphs: later writes may then change the counts.
     guess: Option<Version>,
     counts: Option<Box<Counts>>,
 }
@@ -176,7 +187,7 @@ impl Route for Updating<'_> {
             };
             asked.exposure.set_evaluating(false);
 
-            self.guess = is_guess.then_some(read);
+            self.guess = (is_guess || matches!(planned.facts, Facts::Large(..))).then_some(read);
             self.counts = planned.counts;
             Ok(match planned.facts {
                 Facts::None => Plan::Nothing(read),
@@ -201,7 +212,7 @@ impl Updating<'_> {
         let collecting = self.updates.collect(request.id, read, large, deadline).boxed();
         let collected = self.asked.before_writing(env, end_of_step(env, deadline), collecting).await?;
 
-        if let Some(Counts { effect, changed: None }) = self.counts.as_deref_mut() {
+        if let Some(Counts { effect, changed: None, .. }) = self.counts.as_deref_mut() {
             effect.inserted += collected.inserts;
             effect.deleted += collected.deletes;
             effect.exact = collected.inserts + collected.deletes == 0;
@@ -215,16 +226,16 @@ impl Updating<'_> {
         if written.plans == 0 {
             return Some(Effect { inserted: 0, deleted: 0, exact: true });
         }
-        let Counts { effect, changed } = self.counts.as_deref()?;
+        let Counts { effect, changed, clears } = self.counts.as_deref()?;
         let is_duplicate = matches!(written.verdict, Some(Verdict::Duplicate { .. }));
         let may_have_missed_writes = self.guess.is_some_and(|guess| guess.index.next() < written.version.index);
-        match changed {
+        match (changed, clears) {
             // The plan may have read the update's own first copy.
-            Some(_) if is_duplicate => self.updates.effect_at(self.update, self.asked, written.version).await,
-            None if is_duplicate => None,
+            (Some(_), _) if is_duplicate => self.updates.effect_at(self.update, self.asked, written.version).await,
+            (None, _) if is_duplicate => None,
             // The look-ups for the counts are in no read set.
-            Some(changed) if may_have_missed_writes => {
-                self.updates.recount(changed, written.version, self.asked.deadline).await
+            (Some(changed), Some(clears)) if may_have_missed_writes => {
+                self.updates.recount(changed, clears, written.version, self.asked.deadline).await
             }
             _ => Some(*effect),
         }

@@ -8,6 +8,7 @@ use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Bulk};
 use beam_wire::env::Size;
+use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::Effect;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
@@ -51,6 +52,8 @@ pub(super) struct Counts {
     pub effect: Effect,
     /// None if the facts are too many to be looked up. They are then counted as they leave for the log.
     pub changed: Option<ChangedFacts>,
+    /// The cleared graphs. None if they are too large to be counted again at a past version.
+    pub clears: Option<Vec<GraphPattern>>,
 }
 
 impl Updates {
@@ -161,15 +164,17 @@ impl Updates {
         limits: &Limits,
     ) -> Result<Option<Box<Counts>>, CallError> {
         let clears = changes.large.as_ref().map_or(&[][..], |large| &large.planned.clears);
-        let Some(cleared) = self.count_cleared(clears, source.at).await else { return Ok(None) };
+        let Some(cleared) = self.count_cleared(clears, source.at, source.deadline).await else { return Ok(None) };
         if changes.large.as_ref().is_some_and(|large| !is_short(large, limits)) {
             return Ok(Some(Box::new(Counts {
                 effect: Effect { inserted: 0, deleted: cleared, exact: false },
                 changed: None,
+                clears: None,
             })));
         }
+        let clears = (cleared as usize <= self.env.sizes().get(Size::EntryFacts)).then(|| clears.to_vec());
         let changed = ChangedFacts::of(changes, limits)?;
-        Ok(Some(Box::new(Counts { effect: changed.effect(source, cleared).await?, changed: Some(changed) })))
+        Ok(Some(Box::new(Counts { effect: changed.effect(source, cleared).await?, changed: Some(changed), clears })))
     }
 }
 
@@ -180,7 +185,7 @@ impl Planned {
         match &self.facts {
             Facts::None => false,
             Facts::Entry(_) => true,
-            // Cleared graphs are not counted again.
+            // Large cleared graphs are not counted again.
             Facts::Large(large, _) => {
                 let facts = large.planned.deletes.len() + large.planned.inserts.len();
                 self.counts.is_none() && large.maps.is_empty() && facts <= FEW_FACTS

@@ -9,6 +9,7 @@ use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
 use beam_wire::message::condition::Receipt;
 use beam_wire::{CallError, LogIndex, Term, TransactionId, Version};
 use bytes::Bytes;
+use std::time::Duration;
 use tokio::sync::MutexGuard;
 
 /// How a step of the retry loop has ended.
@@ -31,6 +32,8 @@ pub(super) struct Underway<'a> {
     write: PlannedWrite,
     /// Whether the command format has stamps and fences.
     pub has_stamps: bool,
+    /// How long the last entry took to be appended and judged.
+    pub append_time: Duration,
     /// The shapes in force.
     known: Known,
     /// The version of the write's last entry. The stages read no older one.
@@ -51,7 +54,18 @@ impl<'a> Underway<'a> {
 
         let last_entry = Version { epoch: write.epoch, index: LogIndex(0) };
         let validation = Validation::default();
-        Ok(Underway { writes, order, write, has_stamps, known, last_entry, can_expand: true, validation, turn: None })
+        Ok(Underway {
+            writes,
+            order,
+            write,
+            has_stamps,
+            append_time: Duration::ZERO,
+            known,
+            last_entry,
+            can_expand: true,
+            validation,
+            turn: None,
+        })
     }
 
     /// Appends the write.
@@ -79,10 +93,14 @@ impl<'a> Underway<'a> {
 
         let is_expanded = self.can_expand
             && attempts.expands_clears()
-            && Box::pin(writes.expand_clears(&mut draft, self.needs_validation(), deadline)).await;
+            && Box::pin(writes.expand_clears(&mut draft, self.needs_validation(), deadline)).await?;
         self.can_expand = is_expanded;
 
         if self.needs_validation() {
+            let changes = match self.validation.changes(writes, &draft, deadline).await {
+                Ok(changes) => changes,
+                Err(error) => return refused(error),
+            };
             is_wide = draft.is_large() || self.write.changes_shapes;
             if is_wide && self.turn.is_none() {
                 self.turn = Some(writes.shapes.turn.lock().await);
@@ -90,10 +108,9 @@ impl<'a> Underway<'a> {
                     draft.at = self.version_to_read(attempts).await?;
                 }
             }
-            match Box::pin(self.validation.run(writes, &self.write, &draft, &self.known, deadline)).await {
+            match Box::pin(self.validation.run(writes, &self.write, &draft, changes, &self.known, deadline)).await {
                 Ok(reads) => draft.reads.extend(reads),
-                Err(error) if error.is_retryable() => return Err(error),
-                Err(error) => return Ok(Ended::Refused(error)),
+                Err(error) => return refused(error),
             }
         }
 
@@ -136,6 +153,7 @@ impl<'a> Underway<'a> {
     pub async fn go_first(&mut self) -> Result<Ended, CallError> {
         let Writes { env, shapes, .. } = self.writes;
         let Version { epoch, index } = self.last_entry;
+        self.validation.reads_everything = true;
         shapes.begin_to_yield(env.now());
 
         let id = TransactionId::new(index, env.random_u128());
@@ -169,8 +187,10 @@ impl<'a> Underway<'a> {
         };
         let entry =
             Outgoing { epoch: self.write.epoch, id: self.write.id, body: self.stamped(fence, body), depends_on };
+        let began = self.writes.env.now();
         let (version, verdict) = self.writes.append(entry, self.order.wait, self.order.deadline).await?;
 
+        self.append_time = self.writes.env.now() - began;
         self.last_entry = version;
         if verdict.is_none_or(|verdict| verdict == Verdict::Committed) && !fence.is_marked {
             self.writes.shapes.passed(&self.known, version, self.writes.env.now());
@@ -182,4 +202,9 @@ impl<'a> Underway<'a> {
     fn stamped(&self, fence: Fence, body: Bytes) -> Bytes {
         if self.has_stamps { Stamp::untimed(self.order.sender.writer.clone()).put_with(fence, &body) } else { body }
     }
+}
+
+/// A permanent error of the validation counts only after a probe.
+fn refused(error: CallError) -> Result<Ended, CallError> {
+    if error.is_retryable() { Err(error) } else { Ok(Ended::Refused(error)) }
 }

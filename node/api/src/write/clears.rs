@@ -13,7 +13,7 @@ use beam_wire::command::FactRef;
 use beam_wire::command::{AccessPath, Bulk};
 use beam_wire::env::Size;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::{CallError, Fact, Term, TermId};
+use beam_wire::{CallError, Code, Fact, Term, TermId};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -28,8 +28,13 @@ const EXPANDED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Writes {
     /// Returns whether it has changed the draft. Either way, the draft has the same effect.
-    pub(super) async fn expand_clears(&self, draft: &mut Draft, is_validated: bool, deadline: Instant) -> bool {
-        let Some(graphs) = single_graphs(&draft.command.clears) else { return false };
+    pub(super) async fn expand_clears(
+        &self,
+        draft: &mut Draft,
+        is_validated: bool,
+        deadline: Instant,
+    ) -> Result<bool, CallError> {
+        let Some(graphs) = single_graphs(&draft.command.clears) else { return Ok(false) };
         let replaces = !draft.command.transact.inserts.is_empty() || !draft.command.parts.is_empty();
         let factor = if replaces || is_validated { REPLACED_FACTOR } else { 1 };
         let facts_max = factor * self.env.sizes().get(Size::EntryFacts);
@@ -40,13 +45,15 @@ impl Writes {
             Ok(Ok(Some(command))) => {
                 draft.command = command;
                 draft.reads.extend(graphs.into_iter().map(|graph| AccessPath::Graph(graph).hash()));
-                return true;
+                return Ok(true);
             }
             Ok(Ok(None)) => {}
+            // A clear by name would add to the load.
+            Ok(Err(error)) if error.code == Code::Overloaded => return Err(error),
             Ok(Err(why)) => tracing::debug!("graphs are cleared by name, because their facts were not read: {why}"),
             Err(_) => tracing::debug!("graphs are cleared by name, because their facts were not read in time"),
         }
-        false
+        Ok(false)
     }
 
     /// The command without its clears. None if that is too much work, or if views will reject one of its parts.

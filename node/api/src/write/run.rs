@@ -63,6 +63,8 @@ struct Run<'a> {
     route: &'a mut dyn Route,
     order: Order<'a>,
     plans: u32,
+    /// An attempt was made in an earlier epoch, which may have committed it.
+    has_crossed_epochs: bool,
     attempts: Attempts,
     /// The current plan.
     underway: Option<Underway<'a>>,
@@ -73,7 +75,15 @@ impl Writes {
     pub(crate) async fn commit(&self, route: &mut dyn Route, order: Order<'_>) -> Result<Written, CallError> {
         self.versions.hold_back(order.deadline).await?;
 
-        let mut run = Run { writes: self, route, order, plans: 0, attempts: Attempts::default(), underway: None };
+        let mut run = Run {
+            writes: self,
+            route,
+            order,
+            plans: 0,
+            has_crossed_epochs: false,
+            attempts: Attempts::default(),
+            underway: None,
+        };
         let mut pause = AFTER_CONFLICT;
         let mut next = Next::Replan;
         loop {
@@ -88,6 +98,7 @@ impl Writes {
                 {
                     tracing::info!("retrying a write in the new epoch: {error}");
                     self.env.sleep(EPOCH_PAUSE).await;
+                    run.has_crossed_epochs = true;
                     next = Next::Replan;
                 }
                 (Next::Finish, outcome) => return outcome,
@@ -95,7 +106,9 @@ impl Writes {
                     let wait = pause.scattered(|n| self.env.random_below(n));
                     // An attempt that the deadline cuts off would leave the outcome unknown.
                     let now = self.env.now();
-                    if now + wait + 2 * (now - began) >= reason_by(now, order.deadline) {
+                    let append_time = run.underway.as_ref().map_or(Duration::ZERO, |underway| underway.append_time);
+                    let needed = if next == Next::Replan { now - began } else { append_time };
+                    if now + wait + needed + append_time >= reason_by(now, order.deadline) {
                         return Err(run.out_of_time());
                     }
                     self.env.sleep(wait).await;
@@ -162,8 +175,12 @@ impl Run<'_> {
         match self.order.replan {
             // To the caller, a conflict would mean that its own reads are outdated, and that no other copy can commit.
             Replan::Never => {
-                let message = "the write was not validated and committed in time: allow it a longer timeout";
-                CallError::later(Code::Deadline, 500, message)
+                let error = CallError::later(
+                    Code::Deadline,
+                    500,
+                    "after conflicts with others, the write reached its time limit",
+                );
+                if self.has_crossed_epochs { error } else { error.unwritten() }
             }
             Replan::UpTo(_) | Replan::UntilDeadline => {
                 let message = "the write had a conflict in each attempt, because other writers keep changing what it \

@@ -1,6 +1,6 @@
 //! The stage that validates a write with the shapes, or the data with the shapes that a write brings.
 //!
-//! After a conflict, a large write validates only what has changed since its last attempt.
+//! A write that conflicts with all others anyway, or that goes first, validates only what has changed since its last attempt.
 
 use super::planned::Draft;
 use super::shapes::Known;
@@ -11,7 +11,7 @@ use beam_wire::command::{AccessPath, Bulk};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::view::{GraphChoice, Span};
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, LogIndex, Range, Version};
+use beam_wire::{CallError, Code, LogIndex, Range, Version};
 use futures::TryStreamExt;
 use tokio::time::Instant;
 
@@ -22,24 +22,38 @@ pub(super) struct Validation {
     changes: Option<Box<Write>>,
     /// The version and the shapes with which the write has last conformed.
     conformed: Option<Known>,
+    /// The next validation may read everything, if that makes it quick.
+    pub reads_everything: bool,
 }
 
 impl Validation {
+    /// All changes of a draft.
+    pub async fn changes(
+        &mut self,
+        writes: &Writes,
+        draft: &Draft,
+        deadline: Instant,
+    ) -> Result<Box<Write>, CallError> {
+        if let Some(changes) = self.changes.take() {
+            return Ok(changes);
+        }
+        let reading = Box::pin(writes.changes_of(&draft.command, deadline));
+        let timed_out = |_| Err(CallError::later(Code::Deadline, 500, "the parts were not read before the deadline"));
+        writes.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out).map(Box::new)
+    }
+
     /// Returns the access paths on which the result depends.
     pub async fn run(
         &mut self,
         writes: &Writes,
         write: &PlannedWrite,
         draft: &Draft,
+        changes: Box<Write>,
         known: &Known,
         deadline: Instant,
     ) -> Result<Vec<u64>, CallError> {
         let at = draft.at;
         let deadline = reason_by(writes.env.now(), deadline);
-        let changes = match self.changes.take() {
-            Some(changes) => changes,
-            None => Box::new(writes.changes_of(&draft.command, deadline).await?),
-        };
         // The expansion of a clear differs from one attempt to the next.
         let is_as_planned = draft.command.clears == write.clears;
         let changes = if is_as_planned { &*self.changes.insert(changes) } else { &changes };
@@ -55,9 +69,11 @@ impl Validation {
         }
         let shapes = after.shapes.clone()?;
 
-        let is_large = draft.is_large() || write.changes_shapes;
-        let earlier =
-            self.conformed.as_ref().filter(|earlier| is_large && earlier.facts == after.facts && !shapes.is_empty());
+        self.reads_everything |= !draft.command.clears.is_empty();
+        let earlier = self
+            .conformed
+            .as_ref()
+            .filter(|earlier| self.reads_everything && earlier.facts == after.facts && !shapes.is_empty());
         let affected = match earlier {
             Some(earlier) => writes.changes_between(earlier.at.index, at, deadline).await?,
             None if write.changes_shapes => Affected::All,
@@ -68,6 +84,7 @@ impl Validation {
         if earlier.is_some() {
             reads = vec![AccessPath::Everything.hash()];
         }
+        self.reads_everything = reads == [AccessPath::Everything.hash()];
         self.conformed = Some(after);
 
         // No stored fact is left after a clear of all graphs, so none can change the result.
