@@ -196,7 +196,7 @@ mod tests {
         };
         let large = |text| plan(text).unwrap().large.unwrap();
         let own = TermId::of(&Term::Iri("urn:own".into()));
-        assert_eq!(large("CLEAR ALL").planned.clears, [GraphPattern::Named(own)]);
+        assert_eq!(large("CLEAR ALL").planned.clears, [GraphPattern::Default, GraphPattern::Named(own)]);
         assert_eq!(large("ADD <urn:own> TO DEFAULT").maps.len(), 1);
         let all = large("INSERT { ?s ?p ?o } WHERE { GRAPH ?g { ?s ?p ?o } }");
         assert_eq!((all.maps.len(), all.planned.inserts.len()), (0, 9));

@@ -1,6 +1,5 @@
 //! What the connected views offer for a question, and which of them are assigned to its points.
 
-use super::Question;
 use super::choose::{Candidate, choose};
 use super::cover::{Offer, Part, cover};
 use super::hedge;

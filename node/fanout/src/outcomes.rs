@@ -1,9 +1,9 @@
 //! Records the outcomes of requests for the ejector, and probes the views that it has ejected.
 
+use super::Fanout;
 use super::choose::farther_by;
 use super::cover::{Part, within};
 use super::part::Asked;
-use super::{Fanout, Question};
 use beam_remote::view::{View, Views};
 use beam_wire::Name;
 use beam_wire::resilience::Outcome;

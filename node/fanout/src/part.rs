@@ -5,7 +5,7 @@ use super::eject::is_blamed;
 use super::hedge::{Attempt, GiveUp, Hedge, Next};
 use super::outcomes::Sent;
 use super::untyped::{AnyQuestion, Results};
-use super::{Fanout, Question, Tally, Topic};
+use super::{Fanout, Tally, Topic};
 use beam_wire::failure::Panics;
 use beam_wire::resilience::Outcome;
 use beam_wire::{CallError, Code, Name, Range};

@@ -1,6 +1,5 @@
 //! Sends the requests of one attempt, and turns the replies into events.
 
-use super::Question;
 use super::cover::{Part, within};
 use super::hedge::Hedge;
 use super::part::{Asked, Event, Events, Failed};

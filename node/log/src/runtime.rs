@@ -5,7 +5,7 @@
 
 use crate::consensus::raft_clock::{self, RaftInstant};
 use beam_wire::env::Env;
-use beam_wire::env::sim::SimDns;
+use beam_wire::env::dns::Resolver;
 use openraft_rt::{AsyncRuntime, OptionalSend, OptionalSync, watch};
 use openraft_rt_tokio as tokio_rt;
 use rand10::{TryRng, rand_core::Rng};
@@ -79,7 +79,8 @@ impl AsyncRuntime for Runtime {
         F: Future<Output = T>,
     {
         // openraft's test suites need no names in DNS.
-        self.tokio.block_on(Env::real(Arc::new(SimDns::default())).scope(future))
+        let dns = Resolver::new(&[]).expect("no server can be wrong");
+        self.tokio.block_on(Env::real(Arc::new(dns)).scope(future))
     }
 }
 

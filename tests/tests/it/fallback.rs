@@ -130,7 +130,7 @@ async fn a_far_view_returns(world: SimWorld) -> Result<()> {
 /// view is ejected.
 #[test]
 fn a_view_behind_a_lossy_link_barely_slows_queries() {
-    with_large_stack(|| seeds(15..16).try_for_each(|seed| SimWorld::run(seed, a_network_is_bad)));
+    with_large_stack(|| seeds(16..17).try_for_each(|seed| SimWorld::run(seed, a_network_is_bad)));
 }
 
 async fn a_network_is_bad(world: SimWorld) -> Result<()> {

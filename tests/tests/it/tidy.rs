@@ -187,6 +187,13 @@ fn only_the_simulator_turns_probes_on() {
     }
 }
 
+/// The tests of the workspace turn the feature `sim` on for all crates, so only a release build would miss it.
+#[test]
+fn the_program_needs_no_simulator() {
+    let words = ["env::sim", "SimWorld", "SimDns", "start_paused", "time::pause"];
+    assert_none("only tests simulate", violations(&product(), &words, &["wire/env/", "wire/src/env/mod.rs"]));
+}
+
 /// A reader can then skip the bug, and what remains is the product.
 #[test]
 fn every_planted_bug_is_the_condition_of_an_if() {

@@ -5,7 +5,6 @@ use super::untyped::{AfterRequest, Items, Replies};
 use crate::codec;
 use crate::error::CallError;
 use crate::message::Call;
-use futures::{FutureExt, TryFutureExt};
 use std::any::TypeId;
 use std::marker::PhantomData;
 use tokio::time::Instant;

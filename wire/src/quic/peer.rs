@@ -16,7 +16,6 @@ use crate::message::support::Support;
 use crate::message::tagged::Encoded;
 use crate::released::to_supported;
 use bytes::Bytes;
-use futures::TryFutureExt;
 use futures::future::BoxFuture;
 use quinn::{Connection, ConnectionError};
 use rustls::pki_types::CertificateDer;

@@ -3,7 +3,7 @@
 use super::Updates;
 use crate::version::resolve::reason_by;
 use crate::write::{Collected, Parts};
-use beam_engine::{Change, QueryError, Source};
+use beam_engine::{Change, QueryError};
 use beam_engine::{Large, StreamedMap};
 use beam_fanout::Tally;
 use beam_fanout::snapshot::{Wanted, facts, graph_facts};

@@ -2,7 +2,7 @@
 
 use super::unwritten::end_of_step;
 use super::{Asked, Updates, count, invalid_term};
-use crate::write::{PlannedWrite, Route};
+use crate::write::PlannedWrite;
 use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, Update, plan_update};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
@@ -15,7 +15,7 @@ use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, Position, Version};
-use futures::{FutureExt, TryFutureExt};
+use futures::FutureExt;
 use std::pin::pin;
 use tokio::time::Instant;
 

@@ -5,7 +5,7 @@
 
 use super::verdict::too_large;
 use super::{AwaitVerdict, PlannedWrite, SettingsWrite, Writes};
-use beam_engine::{Change, Source};
+use beam_engine::Change;
 use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBuilder, Transact};
 use beam_wire::env::Size;
 use beam_wire::fact::GraphPattern;

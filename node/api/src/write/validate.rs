@@ -6,7 +6,7 @@ use super::planned::Draft;
 use super::shapes::Known;
 use super::{PlannedWrite, Writes};
 use crate::version::resolve::reason_by;
-use beam_engine::{Affected, QueryError, Source, Write};
+use beam_engine::{Affected, QueryError, Write};
 use beam_wire::command::{AccessPath, Bulk};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::view::{GraphChoice, Span};

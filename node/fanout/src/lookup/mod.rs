@@ -19,7 +19,6 @@ pub use term_cache::{TermCache, text_bytes};
 use crate::exposure::Exposure;
 use crate::{Fanout, Tally};
 use beam_engine::{FactPages, Found, Fragments, Source};
-use beam_remote::view::Views;
 use beam_wire::fact::Pattern;
 use beam_wire::message::Kind;
 use beam_wire::settings::TextIndex;

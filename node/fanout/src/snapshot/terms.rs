@@ -4,7 +4,6 @@ use super::Wanted;
 use crate::lookup::TermCache;
 use crate::lookup::terms::{BytesLimit, TermsById};
 use crate::{Fanout, Tally};
-use beam_remote::view::Views;
 use beam_wire::env::{Env, Size};
 use beam_wire::message::view::KEYS_MAX;
 use beam_wire::{CallError, Code, Fact, Term, TermId, Version};

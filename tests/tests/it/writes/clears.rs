@@ -58,7 +58,17 @@ fn repeated_conflicts_of_an_update_end_as_a_conflict() {
         let update = format!("INSERT {{ <urn:all> <urn:count> ?n }} WHERE {{ {count} }}");
         let client = site.admin.within(seconds(3));
 
-        let (updated, _) = beside_writers(&site, Key::Without, client.update(&update)).await?;
+        // These writers do not wait for one another, so some write is always on its way.
+        let write = async |number: u64| {
+            client.env().sleep(ms(10 * number)).await;
+            site.insert(&in_each_graph(&site)).await
+        };
+        let updating = async {
+            client.env().sleep(ms(300)).await;
+            client.update(&update).await
+        };
+        let (written, updated) = futures::join!(futures::future::try_join_all((0..350).map(write)), updating);
+        written?;
         let error = updated.err().context("the update has found a gap between the writers")?;
         ensure!(error.code() == Some(Code::Conflict), "{error:?}");
         Ok(())
