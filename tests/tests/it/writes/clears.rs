@@ -1,6 +1,6 @@
 //! Clears commit beside steady writers into the same graphs, and lose no setting, shape or receipt.
 
-use super::site::{OWNER, PATIENCE, Quad, Setup, Site, insert_data, with_receipt};
+use super::site::{ENTRY_FACTS, OWNER, PATIENCE, Quad, Setup, Site, filler, insert_data, with_receipt};
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Statement};
 use beam_tests::{ms, seconds};
@@ -49,6 +49,26 @@ fn clears_commit_beside_steady_writers() {
 #[test]
 fn clears_commit_beside_steady_writers_in_format_3() {
     Setup { format: SPARING_FORMAT - 1, ..Setup::default() }.run(without_and_with_shapes);
+}
+
+#[test]
+fn a_clear_counts_what_it_has_deleted_beside_steady_writers() {
+    Setup::default().run(async |site| {
+        let earlier = filler("urn:earlier", 3 * ENTRY_FACTS, Some("urn:g"));
+        site.insert(&earlier).await?;
+
+        let (_, id) = site.admin.new_id().await?;
+        let condition = with_receipt(&site.admin, id.random).await?;
+        let statement = Statement::new("DROP ALL");
+        let clearing = site.admin.update_if(id, &statement, &condition, true);
+        let (cleared, writes) = beside_writers(&site, Key::With, clearing).await?;
+
+        let effect = cleared?.1.context("the clear has no counts")?;
+        let gone = earlier.len() + writes * GRAPHS.len() - site.data().await?.len();
+        ensure!(gone > earlier.len(), "no write has come before the clear");
+        ensure!(effect.exact && effect.deleted == gone as u64, "{gone} facts are gone, but it says {effect:?}");
+        Ok(())
+    });
 }
 
 #[test]
