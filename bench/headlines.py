@@ -13,7 +13,7 @@ parts:
   storage  load rate, disk space and restart of a view, compared with Virtuoso and oxigraph
 
 `http` and `storage` use WordNet if it is given, and generated facts otherwise. By default all parts but `storage` run,
-in about 10 minutes on 2 cores. With --full all parts run, with more turns, in under 30 minutes.
+in about 10 minutes on 2 cores. With --full all parts run, with more turns.
 If a part fails, the others still run, and the exit code is 1.
 """
 

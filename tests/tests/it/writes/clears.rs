@@ -1,11 +1,12 @@
 //! Clears commit beside steady writers into the same graphs, and lose no setting, shape or receipt.
 
-use super::site::{ENTRY_FACTS, OWNER, PATIENCE, Quad, Setup, Site, filler, insert_data, with_receipt};
+use super::site::{OWNER, PATIENCE, Quad, Setup, Site, filler, insert_data, with_receipt};
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Statement};
 use beam_tests::{ms, seconds};
 use beam_wire::Code;
 use beam_wire::command::SPARING_FORMAT;
+use beam_wire::env::Sizes;
 use std::cell::Cell;
 
 const GRAPHS: [Option<&str>; 3] = [None, Some("urn:g"), Some("urn:other")];
@@ -53,14 +54,17 @@ fn clears_commit_beside_steady_writers_in_format_3() {
 
 #[test]
 fn a_clear_counts_what_it_has_deleted_beside_steady_writers() {
-    Setup::default().run(async |site| {
-        let earlier = filler("urn:earlier", 3 * ENTRY_FACTS, Some("urn:g"));
+    Setup { sizes: Sizes::default(), ..Setup::default() }.run(async |site| {
+        let earlier = filler("urn:earlier", 2_000, Some("urn:g"));
         site.insert(&earlier).await?;
 
         let (_, id) = site.admin.new_id().await?;
         let condition = with_receipt(&site.admin, id.random).await?;
         let statement = Statement::new("DROP ALL");
-        let clearing = site.admin.update_if(id, &statement, &condition, true);
+        let clearing = async {
+            site.admin.env().sleep(seconds(1)).await;
+            site.admin.update_if(id, &statement, &condition, true).await
+        };
         let (cleared, writes) = beside_writers(&site, Key::With, clearing).await?;
 
         let effect = cleared?.1.context("the clear has no counts")?;
