@@ -19,16 +19,36 @@ use tokio::time::Instant;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 /// So many settings are looked through to find that no other graph has facts.
 const SETTINGS_SKIPPED_MAX: usize = 64;
+/// So many facts are read to count the cleared ones at a past version.
+const RECOUNTED_MAX: usize = 1 << 16;
 
 /// Whether some clears are known to delete nothing.
 pub(super) async fn are_empty(source: &dyn Source, clears: &[GraphPattern]) -> Result<bool, CallError> {
-    let found = source.lookup(whole_graphs(clears), SETTINGS_SKIPPED_MAX).await?;
-    let is_cleared = |fact: &Fact| clears.iter().any(|graphs| includes(*graphs, &fact.graph));
-    Ok(found.complete && !found.facts.iter().any(is_cleared))
+    Ok(count_by_reading(source, clears, SETTINGS_SKIPPED_MAX).await? == Some(0))
+}
+
+/// The number of facts that some clears delete at exactly the source's version; none if they are too many to read.
+pub(super) async fn recount_cleared(source: &dyn Source, clears: &[GraphPattern]) -> Result<Option<u64>, CallError> {
+    if clears.is_empty() {
+        return Ok(Some(0));
+    }
+    count_by_reading(source, clears, RECOUNTED_MAX).await
+}
+
+async fn count_by_reading(
+    source: &dyn Source,
+    clears: &[GraphPattern],
+    limit: usize,
+) -> Result<Option<u64>, CallError> {
+    let found = source.lookup(whole_graphs(clears), limit).await?;
+    let is_cleared = |fact: &&Fact| clears.iter().any(|graphs| includes(*graphs, &fact.graph));
+    let cleared: BTreeSet<&Fact> = found.facts.iter().filter(is_cleared).collect();
+    Ok(found.complete.then_some(cleared.len() as u64))
 }
 
 impl Updates {
-    /// The number of facts that some clears delete at a version; none if counting takes too long.
+    /// The number of facts that some clears delete; none if counting takes too long. The views count at their newest
+    /// version from `at` on, so this is of no use once the clears are committed.
     pub(super) async fn count_cleared(&self, clears: &[GraphPattern], at: Version, deadline: Instant) -> Option<u64> {
         let has_all_named = clears.iter().any(|graphs| matches!(graphs, GraphPattern::Any | GraphPattern::AnyNamed));
         let has_default = clears.iter().any(|graphs| graphs.matches(&TermId::DEFAULT_GRAPH));

@@ -143,7 +143,10 @@ impl Updates {
         let planned = self.plan(update, asked, before).await;
         asked.exposure.set_evaluating(false);
         match planned {
-            Ok(planned) => planned.counts.map(|counts| counts.effect).filter(|effect| effect.exact),
+            Ok(planned) => {
+                let Counts { changed, clears, .. } = *planned.counts?;
+                self.recount(&changed?, &clears?, committed, asked.deadline).await.filter(|effect| effect.exact)
+            }
             Err(error) => {
                 tracing::debug!("the changes of the update at {committed} are not counted: {error}");
                 None
@@ -161,7 +164,10 @@ impl Updates {
     ) -> Option<Effect> {
         let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
         let source = self.sources.at(before, reason_by(self.env.now(), deadline));
-        let effect = changed.effect(&source, self.count_cleared(clears, before, source.deadline).await?).await;
+        let effect = match count::recount_cleared(&source, clears).await {
+            Ok(cleared) => changed.effect(&source, cleared?).await,
+            Err(error) => Err(error.into()),
+        };
         effect.inspect_err(|error| tracing::debug!("the changes at {committed} are not counted: {error}")).ok()
     }
 }
