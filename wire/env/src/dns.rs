@@ -36,7 +36,7 @@ pub struct SrvTarget {
     pub port: u16,
     /// The host name, without a trailing dot.
     pub target: String,
-    /// Its addresses.
+    /// The IP addresses of `target`.
     pub addresses: Vec<IpAddr>,
 }
 

@@ -299,7 +299,7 @@ impl Env {
         }
     }
 
-    /// It was a hint to keep the thread awake, and is now ignored.
+    /// Does nothing. The method remains so that programs which call it still compile.
     #[deprecated(note = "threads no longer poll: remove the call")]
     pub fn busy_poll(&self, _duration: Duration) {}
 

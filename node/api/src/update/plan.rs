@@ -23,7 +23,7 @@ use tokio::time::Instant;
 #[derive(Clone, Copy)]
 pub(super) struct Snapshot {
     pub version: Version,
-    /// It stands for the latest version, and may be older.
+    /// Whether `version` is only a guess of the latest version, and so may be older.
     pub is_guess: bool,
 }
 

@@ -15,7 +15,7 @@ const SMALL_FACTS_MAX: usize = 256;
 
 /// One transaction: first its graphs are cleared, then facts are deleted, then facts are inserted.
 ///
-/// Its facts stay encoded. Decoded, they may take sixteen times the memory, and many writes wait for the log at once.
+/// The facts stay encoded, because many writes wait at once and decoded facts take up to sixteen times the memory.
 #[derive(Clone)]
 pub(crate) struct PlannedWrite {
     pub epoch: Epoch,
