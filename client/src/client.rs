@@ -268,6 +268,12 @@ impl Client {
         self.inner.peers.log_failures();
     }
 
+    /// Keeps its calls to a node of this process in memory. It must be called before the first call.
+    #[doc(hidden)]
+    pub fn share_process_with(&self, node: beam_wire::quic::OwnNode) {
+        self.inner.peers.share_process_with(node);
+    }
+
     /// Uses the api nodes of all datacenters that this topology has after each of its changes. Datacenters that the client's options do
     /// not name are tried last. [`Client::open`] and [`crate::ClientBuilder::open`] follow their topology file by themselves.
     ///

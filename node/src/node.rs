@@ -5,6 +5,7 @@
 //! only the log role out of service.
 
 mod config;
+mod memory;
 mod restore;
 mod roles;
 mod spare;
@@ -30,7 +31,7 @@ use beam_view::storage::StoreOptions;
 use beam_wire::command::{Command, FORMAT, NewEpoch};
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::metrics::NodeMetricsReply;
-use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
+use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, OwnNode, Peers};
 use beam_wire::topology::{self, LiveTopology, Topology};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Role};
 use config::ConfigChecks;
@@ -112,7 +113,7 @@ impl NodeOptions {
             log_disk,
             log_store: log_options(&topology, node).store,
             view_directory: directory.join("view"),
-            view_store: StoreOptions { sizes: env.sizes().clone(), ..StoreOptions::default() },
+            view_store: view_store(env, &topology, node),
             reset_key: reset_key(env, &directory.join("reset.key"))?,
             credentials,
             certs: Some(certs.to_owned()),
@@ -138,6 +139,13 @@ fn reset_key(env: &Env, path: &Path) -> Result<[u8; 64]> {
             Ok(key)
         }
     }
+}
+
+fn view_store(env: &Env, topology: &Topology, node: &topology::Node) -> StoreOptions {
+    let defaults = StoreOptions::default();
+    let views = topology.nodes_with(Role::View).filter(|view| view.address.ip() == node.address.ip()).count();
+    let cache_bytes = memory::cache_bytes(Path::new("/"), views).unwrap_or(defaults.cache_bytes);
+    StoreOptions { cache_bytes, sizes: env.sizes().clone(), ..defaults }
 }
 
 /// Why a node stops.
@@ -188,6 +196,7 @@ impl Node {
         let endpoint = Endpoint::open(&env, options.listen, tls, endpoint_options)
             .with_context(|| format!("node {} can't listen on {}", node.name, options.listen))?;
         let guard = quarantine::start(&env, &node.name, options.data.as_deref(), options.watch).await;
+        let scratch_directory = options.data.clone().unwrap_or_else(std::env::temp_dir);
         let trust = Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
         let roles = Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone()));
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
@@ -235,6 +244,7 @@ impl Node {
             restart: restart.clone(),
             log_disk: options.log_disk,
             log_store: options.log_store,
+            scratch_directory,
             view_directory: options.view_directory,
             view_store: options.view_store,
         };
@@ -248,6 +258,11 @@ impl Node {
     /// The topology that it follows.
     pub fn topology(&self) -> &LiveTopology {
         &self.topology
+    }
+
+    /// Lets the clients of its process find it.
+    pub fn announce_as(&self, own: &OwnNode) {
+        self.roles.running().peers.iter().for_each(|peers| own.set(peers));
     }
 
     /// Waits until the node must stop or restart.

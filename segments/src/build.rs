@@ -3,8 +3,9 @@
 use crate::error::Result;
 use crate::lifetimes::NEVER;
 use crate::page::PageWriter;
-use crate::segment::{Index, MAGIC};
+use crate::segment::Index;
 use crate::table::{Table, TableWriter, join};
+use crate::texts::Compression;
 use crate::{Order, dictionary, texts};
 use beam_model::{Fact, TermId};
 use foldhash::HashMap;
@@ -100,11 +101,10 @@ impl Builder {
     /// Writes the segment, in many small writes.
     pub fn write(self, out: &mut dyn Write) -> Result<()> {
         let mut pages = PageWriter::new(out);
-        let index = self.write_pages(&mut pages)?;
-        pages.finish(&index, MAGIC)
+        self.write_pages(&mut pages, Compression::WithSymbols)?.write(pages)
     }
 
-    pub(crate) fn write_pages(self, pages: &mut PageWriter<'_>) -> Result<Index> {
+    pub(crate) fn write_pages(self, pages: &mut PageWriter<'_>, compression: Compression) -> Result<Index> {
         let ids = sorted_ids(self.numbers);
         let mut locals = vec![0; ids.len()];
         (0..).zip(&ids).for_each(|(local, (_, number))| locals[*number as usize] = local);
@@ -115,7 +115,7 @@ impl Builder {
         let entries = ids.iter().map(|(id, number)| Ok((*id, term(number).is_some())));
         dictionary::write(pages, &mut index, ids.len() as u32, entries)?;
         let terms = (0..).zip(&ids).filter_map(|(local, (_, number))| Some(Ok((local, term(number)?))));
-        index.texts = texts::write(pages, terms)?;
+        index.texts = texts::write(pages, compression, terms)?;
 
         let mut write_table = |table: Table, rows: &mut dyn Iterator<Item = ([u32; 4], u64, u64)>| -> Result<()> {
             let mut writer = TableWriter::new(table);

@@ -18,6 +18,8 @@ use std::cmp::Ordering;
 pub(crate) const PAGE_IDS: usize = 128;
 /// Binary searches that take their steps in turn, so that the processor waits for their memory at once.
 const SEARCHES: usize = 32;
+/// More ids are read past the cache if their pages cannot become resident. They would rarely meet cached ones.
+const CACHED_IDS_MAX: usize = 64;
 const ID_BYTES: usize = size_of::<TermId>();
 
 /// An id, and whether the segment stores its term.
@@ -152,10 +154,17 @@ impl Segment {
             (0..locals.len()).filter(|i| places[*i].is_none() && locals[*i] < self.ids()).collect();
         missing.sort_unstable_by_key(|i| locals[*i]);
         let page_of = |i: &usize| locals[*i] as usize / PAGE_IDS;
+        let mut reader = PageReader::default();
         for of_page in missing.chunk_by(|a, b| page_of(a) == page_of(b)) {
-            self.with_page(page_of(&of_page[0]), |page| {
-                of_page.iter().for_each(|i| ids[*i] = page.ids[locals[*i] as usize % PAGE_IDS]);
-            })?;
+            let number = page_of(&of_page[0]);
+            let mut fill = |id: &dyn Fn(usize) -> TermId| {
+                of_page.iter().for_each(|i| ids[*i] = id(locals[*i] as usize % PAGE_IDS))
+            };
+            if missing.len() <= CACHED_IDS_MAX || self.account.has_room_for(PageKind::Dictionary, PAGE_IDS * ID_BYTES) {
+                self.with_page(number, |page| fill(&|position| page.ids[position]))?;
+            } else {
+                self.read_encoded_page(&mut reader, number, |page| fill(&|position| page.id(position)))?;
+            }
         }
         Ok(ids)
     }

@@ -14,7 +14,7 @@ use crate::page::{PageReader, PageWriter, ReadAt, Section, read_index};
 use crate::pieces::integers_as_bytes;
 use crate::segment::{Index, Segment};
 use crate::table::{Table, TableIndex};
-use crate::texts::TextIndex;
+use crate::texts::{Compression, TextIndex};
 use beam_model::{Fact, LogIndex, TermId};
 use serde::{Deserialize, Serialize};
 use std::io::Write;
@@ -62,7 +62,8 @@ pub fn write<'a>(
     let (mut builder, mut pages) = (Builder::default(), PageWriter::new(out));
     facts.for_each(|(fact, inserted)| builder.add_fact(fact, &[Order::Spog], inserted.0 + FIRST_LIVE, NEVER));
     terms.for_each(|(id, term)| builder.add_term(id, term));
-    let Index { dictionary, filter, texts, tables: [spog, posg, opsg, ..] } = builder.write_pages(&mut pages)?;
+    let Index { dictionary, filter, texts, tables: [spog, posg, opsg, ..] } =
+        builder.write_pages(&mut pages, Compression::ZstdOnly)?;
     let table = |TableIndex { rows, section, first, .. }| FirstTable { rows, deleted_rows: 0, section, first };
     pages.finish(&FirstIndex { dictionary, filter, texts, tables: [spog, posg, opsg].map(table) }, MAGIC)
 }

@@ -50,12 +50,13 @@ mod order;
 mod page;
 mod pieces;
 mod segment;
+mod symbols;
 mod table;
 mod texts;
 mod tombstones;
 mod tournament;
 
-pub use adjacency::{Adjacency, AdjacencyScan, Edges};
+pub use adjacency::Adjacency;
 pub use blocks::Blocks;
 pub use build::Builder;
 pub use error::SegmentError;

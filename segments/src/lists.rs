@@ -31,7 +31,7 @@ impl Ranks {
     }
 
     /// The distinct ids, ascending.
-    pub(crate) fn ids(&self) -> Vec<u32> {
+    pub fn ids(&self) -> Vec<u32> {
         let mut ids = Vec::with_capacity(self.members());
         for (word, [_, mut bits]) in (0..).zip(self.words.iter().copied()) {
             while bits != 0 {
@@ -80,6 +80,12 @@ impl Lists {
             sorted[starts[*list as usize] as usize] = *value;
         }
         Lists { starts, values: sorted }
+    }
+
+    pub(crate) fn sort_each(&mut self) {
+        for span in self.starts.windows(2) {
+            self.values[span[0] as usize..span[1] as usize].sort_unstable();
+        }
     }
 
     /// The value of each of some lists, which all have one.

@@ -6,7 +6,6 @@
 //! Decompressed terms and the rows of single keys have a cache each, and adjacency lists share one with excerpts of dictionaries.
 //! Everything else is read from the page cache of the operating system each time.
 
-use crate::adjacency::{Adjacency, Edges};
 use crate::blocks::{KeyRows, Prefix};
 use crate::error::Result;
 use crate::excerpt::{Excerpt, Stretch};
@@ -84,7 +83,6 @@ pub(crate) enum TextKey {
 /// What a large list is made from.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum ListOf {
-    Edges(Edges),
     Stretch(Stretch),
     /// What a reader has made, by its type and a key.
     Derived(TypeId, u128),
@@ -191,21 +189,6 @@ impl Account {
         let page = Arc::new(from_file()?);
         self.memory.pages.insert((self.number, (kind, number)), (page.clone(), self.count_cached(bytes_of(&page))));
         Ok(page)
-    }
-
-    /// `decode` is told how large the lists may be.
-    pub fn adjacency(
-        &self,
-        edges: Edges,
-        decode: impl FnOnce(u64) -> Result<Option<Adjacency>>,
-    ) -> Result<Option<Arc<Adjacency>>> {
-        let sized = |lists: Adjacency| self.sized_list(lists.bytes(), lists);
-        // Without lists, the error is none.
-        let decode = || decode(self.memory.limit / 8).map_err(Some)?.map(sized).ok_or(None);
-        match self.memory.lists.get_or_insert_with(&(self.number, ListOf::Edges(edges)), decode) {
-            Ok((lists, _)) => Ok(Some(lists.downcast().expect("edges have adjacency lists"))),
-            Err(error) => error.map_or(Ok(None), Err),
-        }
     }
 
     pub fn excerpt(&self, stretch: Stretch) -> Option<Arc<Excerpt>> {

@@ -14,7 +14,7 @@ use crate::error::Result;
 use crate::id_map::IdMap;
 use crate::lifetimes::{Lifetimes, NEVER};
 use crate::page::PageWriter;
-use crate::segment::{Index, MAGIC, Segment};
+use crate::segment::{Index, Segment};
 use crate::table::{Block, LocalKey, Table, TableWriter, join, split};
 use crate::texts::{self, TextReader};
 use crate::tournament::Tournament;
@@ -38,6 +38,11 @@ pub trait Surroundings {
 
     /// Whether a term must stay although no row of the result has it.
     fn needs_term(&self, id: &TermId) -> Result<bool>;
+
+    /// The pairs of object and predicate whose rows in [`Order::Opsg`] are dropped, as local ids of an input.
+    fn dropped_pairs(&self, _input: usize) -> &[[u32; 2]] {
+        &[]
+    }
 }
 
 /// Writes one segment with the rows and terms of `inputs`. With `sweep_until`, it drops the versions that were deleted at or
@@ -64,7 +69,7 @@ pub fn merge(
 
     let stored = (0..).zip(kept()).filter(|(_, (.., keep))| *keep == Keep::Term);
     let terms = stored.map(|(id, (input, local, _))| Ok((id, readers[input].1.term(&inputs[input], local)?)));
-    index.texts = texts::write(&mut pages, terms)?;
+    index.texts = texts::write(&mut pages, texts::Compression::WithSymbols, terms)?;
 
     for table in Table::all() {
         let mut writer = TableWriter::new(table);
@@ -74,7 +79,7 @@ pub fn merge(
         })?;
         index.tables[table.number()] = writer.finish(&mut pages)?;
     }
-    pages.finish(&index, MAGIC)
+    index.write(pages)
 }
 
 /// The inputs, with their dictionaries merged.
@@ -281,9 +286,13 @@ impl Cursor<'_> {
             Some(order) => self.merged.surroundings.read_deleted(self.input, order, block, &mut self.deleted)?,
             None => self.deleted.clone_from(&block.deleted),
         }
+        let dropped = match self.blocks.table() {
+            Table::Live(Order::Opsg) | Table::Past(Order::Opsg) => self.merged.surroundings.dropped_pairs(self.input),
+            _ => &[],
+        };
         for i in (0..block.len()).rev() {
             let (inserted, deleted) = (block.inserted[i], self.deleted.get(i).copied().unwrap_or(NEVER));
-            if self.wanted.contain(inserted, deleted) {
+            if self.wanted.contain(inserted, deleted) && !block.begins_with_any(i, dropped) {
                 self.rows.push(Row { key: join([ids[0][i], ids[1][i], ids[2][i], ids[3][i]]), inserted, deleted });
             }
         }

@@ -17,6 +17,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The most that a sequential reader reads at once. More is not faster from the page cache.
 const READ_AHEAD_BYTES_MAX: u64 = 64 << 10;
+/// A reader that skips so few bytes counts as sequential: copying them takes no longer than another system call.
+const GAP_BYTES_MAX: u64 = 4 << 10;
 
 /// An immutable file.
 pub trait ReadAt: Send + Sync + 'static {
@@ -140,7 +142,8 @@ impl PageReader {
         };
         let buffered = self.offset..=self.offset + self.buffer.len() as u64;
         if !buffered.contains(&start) || !buffered.contains(&end) {
-            let ahead = if buffered.contains(&start) { 2 * self.buffer.len() as u64 } else { 0 };
+            let follows = (self.offset..=buffered.end() + GAP_BYTES_MAX).contains(&start);
+            let ahead = if follows { 2 * self.buffer.len() as u64 } else { 0 };
             let until = (start + ahead.min(READ_AHEAD_BYTES_MAX)).clamp(end, file.bytes());
             self.offset = start;
             self.buffer.resize((until - start) as usize, 0);
@@ -165,6 +168,14 @@ pub(crate) fn read_index<T: DeserializeOwned>(file: &dyn ReadAt, magic: &[u8; 8]
         return Err(damaged(file, "its footer is invalid"));
     }
     PageReader::default().read(file, &Section(vec![start, end]), 0, |content| codec::decode(content).ok())
+}
+
+/// Whether a file ends with this magic.
+pub(crate) fn has_magic(file: &dyn ReadAt, magic: &[u8; 8]) -> Result<bool> {
+    let mut found = [0; 8];
+    let Some(start) = file.bytes().checked_sub(found.len() as u64) else { return Ok(false) };
+    file.read_at(start, &mut found)?;
+    Ok(found == *magic)
 }
 
 pub(crate) fn damaged(file: &dyn ReadAt, what: &str) -> SegmentError {

@@ -6,7 +6,8 @@ use crate::error::Result;
 use crate::filter::{self, FilterPage};
 use crate::lifetimes::Lifetimes;
 use crate::memory::{Account, Memory};
-use crate::page::{ReadAt, Section, damaged, read_index};
+use crate::page::{PageWriter, ReadAt, Section, damaged, has_magic, read_index};
+use crate::symbols::Symbols;
 use crate::table::{Table, TableIndex};
 use crate::texts::TextIndex;
 use beam_model::TermId;
@@ -14,8 +15,9 @@ use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
-/// The last bytes of a segment. Another format gets others.
-pub(crate) const MAGIC: &[u8; 8] = b"BEAMSEG2";
+/// The last bytes of a segment without tables of symbols, and of one whose index is followed by those.
+const MAGIC: &[u8; 8] = b"BEAMSEG2";
+const CODED_MAGIC: &[u8; 8] = b"BEAMSEG3";
 
 /// Where the pages of a segment are, and what each begins with.
 #[derive(Default, Serialize, Deserialize)]
@@ -24,6 +26,25 @@ pub(crate) struct Index {
     pub filter: Section,
     pub texts: TextIndex,
     pub tables: [TableIndex; Table::COUNT],
+}
+
+impl Index {
+    /// Ends the file of a segment.
+    pub fn write(&self, pages: PageWriter<'_>) -> Result<()> {
+        match &self.texts.symbols[..] {
+            [] => pages.finish(self, MAGIC),
+            symbols => pages.finish(&(self, symbols), CODED_MAGIC),
+        }
+    }
+
+    fn read(file: &dyn ReadAt) -> Result<Index> {
+        if !has_magic(file, CODED_MAGIC)? {
+            return read_index(file, MAGIC);
+        }
+        let (mut index, symbols): (Index, _) = read_index(file, CODED_MAGIC)?;
+        index.texts.symbols = symbols;
+        Ok(index)
+    }
 }
 
 /// An open segment.
@@ -42,7 +63,7 @@ pub struct Segment {
 impl Segment {
     /// Reads the index of a file. Damage elsewhere is found when that page is read.
     pub fn open(file: impl ReadAt, memory: &Memory) -> Result<Arc<Segment>> {
-        let index = read_index(&file, MAGIC)?;
+        let index = Index::read(&file)?;
         Segment::with_index(Box::new(file), index, memory)
     }
 
@@ -57,7 +78,8 @@ impl Segment {
         // An offset and a first key for each page.
         let listed = 25 * dictionary.len() + 12 * index.texts.section.pages() + tables;
         let slots = size_of_val(&*dictionary) + size_of_val(&*filter) + size_of_val(&*digests);
-        let account = Account::open(memory, (listed + slots) as u64);
+        let symbols: usize = index.texts.symbols.iter().map(Symbols::bytes).sum();
+        let account = Account::open(memory, (listed + slots + symbols) as u64);
         Ok(Arc::new(Segment { file, index, account, inserted: OnceLock::new(), dictionary, filter, digests }))
     }
 

@@ -115,6 +115,12 @@ impl Block {
         std::array::from_fn(|column| self.ids[column][i] as u32)
     }
 
+    /// Whether the first two ids of a row are one of some pairs.
+    #[inline]
+    pub fn begins_with_any(&self, i: usize, pairs: &[[u32; 2]]) -> bool {
+        pairs.iter().any(|pair| *pair == [self.ids[0][i] as u32, self.ids[1][i] as u32])
+    }
+
     /// The position of a row with these local ids, if it has one.
     pub fn position_of(&self, row: [u32; 4]) -> Option<usize> {
         let mut same = 0..self.len();

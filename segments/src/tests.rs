@@ -6,6 +6,7 @@ use beam_model::{Fact, LogIndex, Term, TermId};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -148,7 +149,12 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
         assert_eq!(segment.search_all(&ids).unwrap(), locals);
         let (locals, mut terms) = (Vec::from_iter(0..segment.ids()), BTreeMap::new());
         let ids = segment.term_ids(&locals).unwrap();
-        segment.terms_at(&locals, |i, term| terms.extend([(ids[i], term.to_vec())])).unwrap();
+        segment
+            .terms_at(&locals, &mut |i, term| {
+                terms.extend([(ids[i], term.to_vec())]);
+                ControlFlow::Continue(())
+            })
+            .unwrap();
         assert_eq!(terms, model.terms);
         for id in (0..100).map(|_| id(&mut chance, n)) {
             assert_eq!(segment.term(&id).unwrap().as_deref(), model.terms.get(&id).map(Vec::as_slice));
@@ -217,7 +223,12 @@ fn terms_from_all_pages_stay_cached_although_the_pages_do_not_fit() {
     let expected = Vec::from_iter(segment.term_ids(&locals).unwrap().iter().map(|id| id.0.repeat(4)));
     let reads = ["first", "again"].map(|_| {
         let (before, mut terms) = (file.1.load(Relaxed), Vec::new());
-        segment.terms_at(&locals, |_, term| terms.push(term.to_vec())).unwrap();
+        segment
+            .terms_at(&locals, &mut |_, term| {
+                terms.push(term.to_vec());
+                ControlFlow::Continue(())
+            })
+            .unwrap();
         assert_eq!(terms, expected);
         file.1.load(Relaxed) - before
     });
@@ -357,4 +368,66 @@ fn pieces_are_read_back() {
         assert_eq!(read.read(number).unwrap().unpack().unwrap(), pieces[number / 2]);
     }
     assert!(read.bytes_of(7) < read.bytes_of(6) / 4);
+}
+
+#[test]
+fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
+    let mut chance = StdRng::seed_from_u64(7);
+    let mut term = |i: u32| match i % 8 {
+        0 => Term::Blank(format!("b{i}")),
+        1..4 => Term::Iri(format!("https://example.org/a/rather/long/namespace/of/things#{i}")),
+        // Rare characters have no symbols.
+        _ => Term::string(format!("text {i} with {} and {}", chance.random::<char>(), "é".repeat(i as usize % 90))),
+    };
+    let terms = BTreeMap::from_iter(
+        (0..60_000).map(&mut term).map(|term| (TermId::of(&term), beam_model::codec::encode(&term))),
+    );
+    let is_stored = |local: usize| !local.is_multiple_of(7);
+    let file_of = |parts: std::ops::Range<usize>| {
+        let mut builder = Builder::default();
+        for (local, (id, term)) in terms.iter().enumerate().filter(|(local, _)| parts.contains(&(local % 2))) {
+            builder.pin(id);
+            if is_stored(local) {
+                builder.add_term(id, term);
+            }
+        }
+        let mut file = Vec::new();
+        builder.write(&mut file).unwrap();
+        file
+    };
+    let whole = file_of(0..2);
+    let texts = Vec::from_iter(terms.values());
+
+    for (memory, step) in [(0, 1), (0, 301), (1 << 30, 1), (1 << 30, 301)] {
+        let segment = Segment::open(whole.clone(), &Memory::new(memory)).unwrap();
+        assert_eq!(segment.index.texts.symbols.len(), 2, "IRIs and literals have a table each");
+        let locals = Vec::from_iter((0..segment.ids()).step_by(step));
+        let mut found = vec![None; locals.len()];
+        let mut keep = |i: usize, term: &[u8]| {
+            found[i] = Some(term.to_vec());
+            ControlFlow::Continue(())
+        };
+        segment.terms_at(&locals, &mut keep).unwrap();
+        for (local, found) in locals.into_iter().zip(found) {
+            assert_eq!(found.as_ref(), is_stored(local as usize).then_some(texts[local as usize]));
+            assert!(step == 1 || segment.term_at(local).unwrap().as_deref() == found.as_deref());
+        }
+    }
+
+    struct Alone;
+    impl Surroundings for Alone {
+        fn has_deleted(&self, _: usize, _: Order) -> bool {
+            false
+        }
+        fn read_deleted(&self, _: usize, _: Order, _: &Block, _: &mut Vec<u64>) -> Result<()> {
+            Ok(())
+        }
+        fn needs_term(&self, _: &TermId) -> Result<bool> {
+            Ok(false)
+        }
+    }
+    let halves = [0..1, 1..2].map(|half| Segment::open(file_of(half), &Memory::new(0)).unwrap());
+    let mut merged = Vec::new();
+    merge(&halves, &Alone, None, &mut merged).unwrap();
+    assert!(merged == whole);
 }

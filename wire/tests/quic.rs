@@ -11,7 +11,7 @@ use beam_wire::message::api::{ApiQuery, ApiRead, ApiStatus};
 use beam_wire::message::hello::{Greeting, Hello};
 use beam_wire::message::log::{LogAppend, LogInfo, LogRead, LogTail, Proposal, Proposals};
 use beam_wire::message::view::{ViewStatus, ViewVerdict};
-use beam_wire::quic::{CallOptions, FRAME_BYTES_MAX, Lane, Target, TraceContext};
+use beam_wire::quic::{CallOptions, FRAME_BYTES_MAX, Lane, OwnNode, Target, TraceContext};
 use beam_wire::text::TEXT_BYTES_MAX;
 use beam_wire::{CallError, Code, Position, Retry, Role, codec};
 use common::{Cluster, Node, identity, name, version};
@@ -272,7 +272,6 @@ async fn a_node_can_connect_to_itself() {
 async fn calls_of_a_node_to_itself_need_no_packets_and_end_as_others_do() {
     let (_, api) = pair();
     let (peer, running) = (api.dial(&api).await.unwrap(), || api.seen.running.load(Ordering::SeqCst));
-    peer.close("it is not needed");
 
     let mut call = api.peers.call(&peer, &open_append(), api.soon()).await.unwrap();
     for index in (1..=20).map(LogIndex) {
@@ -294,6 +293,28 @@ async fn calls_of_a_node_to_itself_need_no_packets_and_end_as_others_do() {
     assert_eq!(late.next().await.unwrap_err().code, Code::Deadline);
     let mut panics = api.peers.call(&peer, &ViewVerdict { at: version(1) }, api.soon()).await.unwrap();
     assert_eq!(panics.next().await.unwrap_err().code, Code::Internal);
+    assert!(peer.packets_acknowledged() < 100);
+}
+
+#[tokio::test]
+async fn only_the_node_of_the_same_process_is_called_in_memory_and_only_while_it_is_connected() {
+    for shares_process in [false, true] {
+        let (log, api) = pair();
+        let own = OwnNode::default();
+        own.set(if shares_process { &log.peers } else { &api.peers });
+        api.peers.share_process_with(own);
+
+        let peer = api.dial(&log).await.unwrap();
+        log.until(|| !log.peers.connections().is_empty()).await;
+        let mut call = peer.call(&open_append(), CallOptions::default()).await.unwrap();
+        call.send(&proposals(5, 200_000)).await.unwrap();
+        assert_eq!(call.next().await.unwrap().unwrap().indexes.len(), 5);
+        assert_eq!(peer.packets_acknowledged() < 100, shares_process);
+
+        log.peers.nodes().iter().for_each(|peer| peer.close("its certificate is revoked"));
+        assert!(call.next().await.is_err());
+        assert!(peer.ask(&tail(), api.soon()).await.is_err());
+    }
 }
 
 #[tokio::test]

@@ -57,7 +57,8 @@ impl Access {
 pub fn choose_access(situation: &Situation) -> Access {
     let Situation { site, slots: [subject, _, object], .. } = *situation;
     let is_whole_predicate = subject == Given::Free && object == Given::Free;
-    let can_be_fragment = site.sends_fragments() && !is_by_object_only(situation.slots.map(|slot| slot != Given::Free));
+    let can_be_fragment = site.sends_fragments()
+        && (situation.sends_centres || !is_by_object_only(situation.slots.map(|slot| slot != Given::Free)));
     let can_scan = site.is_local() && situation.has_rows_for_scan();
     if situation.is_prefetched {
         Access::Prefetched
@@ -81,13 +82,8 @@ pub fn choose_access(situation: &Situation) -> Access {
     }
 }
 
-/// Whether a join should try to add steps to a pattern whose subject, predicate and object are given or not.
-pub fn can_begin_star(site: Site, given: [bool; 3]) -> bool {
-    site.combines_patterns() && !is_by_object_only(given)
-}
-
-/// Fragments read the subject space, where facts cannot be found by their object alone.
-fn is_by_object_only(given: [bool; 3]) -> bool {
+/// In the subject space, the facts of an object are spread over all predicates.
+pub fn is_by_object_only(given: [bool; 3]) -> bool {
     given == [false, false, true]
 }
 
@@ -95,6 +91,10 @@ fn is_by_object_only(given: [bool; 3]) -> bool {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Situation {
     pub site: Site,
+    /// See [`Context::sends_centres`](crate::context::Context::sends_centres).
+    pub sends_centres: bool,
+    /// Equal rows may become one, so a view would send fewer rows than facts.
+    pub is_weighed: bool,
     /// The rows of a full batch.
     pub batch_rows: usize,
     /// The subject, predicate and object of the pattern, or of the first pattern of a star.
@@ -185,13 +185,15 @@ impl Situation {
         };
         let vars = triple.vars();
         let is_start = rows == 1 && bound.is_empty();
-        let may_count = is_start && needed.contains(WEIGHT) && !triple.repeats_variable();
+        let may_count = is_start && needed.contains(WEIGHT) && !triple.repeats_variable() && !triple.is_incoming;
         let needs_triples = triple.slots.iter().filter_map(|slot| slot.var()).any(|var| needed.contains(var));
         Situation {
             site: cx.site,
+            sends_centres: cx.sends_centres(),
+            is_weighed: needed.contains(WEIGHT),
             batch_rows: cx.full_rows(),
             slots: triple.slots.map(given),
-            facts: triple.facts(cx),
+            facts: triple.scan_work(cx),
             rows,
             has_keys: bound.meets(&vars),
             is_start,
@@ -245,6 +247,7 @@ impl Situation {
 
     fn is_small(&self) -> bool {
         match self.slots {
+            [Given::Free, Given::Free, Given::Bound] => self.rows <= self.lookup_keys() && !self.is_weighed,
             [Given::Free, _, object] => object == Given::Constant && self.facts <= self.lookup_keys() as f64,
             _ => self.rows <= self.lookup_keys(),
         }

@@ -13,17 +13,20 @@ use super::memory::{Held, Memory};
 use super::site::Site;
 use super::statistics::Statistics;
 use super::traversal::Traversed;
+use crate::fragment::Centre;
+use crate::ids::Room;
 use crate::inference::{Schema, Schemas};
 use crate::meter::Meter;
 use crate::operators::Cores;
 use crate::rewrite::Optimization;
+use crate::source::Fragments;
+use crate::spill::Scratch;
+use crate::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
 use crate::{Limits, Reads};
-use beam_disk::budget::Budget;
 use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::message::query::Wanted;
 use beam_wire::{TermId, Version, codec};
 use oxiri::Iri;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
@@ -53,8 +56,6 @@ pub struct Options {
     pub repeatable: bool,
     /// The read set that it adds to, in a transaction.
     pub reads: Option<Reads>,
-    /// A directory for what does not fit into memory, and the budget that those files count against.
-    pub spill: Option<(PathBuf, Budget)>,
     /// A join of more steps runs in parts, in the order of its text.
     pub join_steps_max: usize,
     /// The optimizations that are switched off, for tests and measurements.
@@ -66,7 +67,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// For a result in any order, without a disk.
+    /// For a result in any order.
     pub fn new(env: &Env, limits: Limits) -> Options {
         Options {
             env: env.clone(),
@@ -75,7 +76,7 @@ impl Options {
             version: None,
             repeatable: false,
             reads: None,
-            spill: None,
+
             join_steps_max: env.sizes().get(Size::JoinSteps),
             disabled: Vec::new(),
             cores: Cores::default(),
@@ -124,14 +125,25 @@ pub struct Context<'a> {
     blank_prefix: OnceLock<String>,
     /// How many blank nodes it has made.
     pub blanks: AtomicU64,
-    /// Bytes that were written to temporary files.
-    pub spilled: AtomicUsize,
+    /// The room for its rows on the disk.
+    pub scratch: Option<Scratch>,
+    /// How many hash tables have overflowed into files.
+    pub overflows: AtomicU64,
+    /// The room for its terms.
+    pub room: Room,
+    /// The memory for the replies of views, once there are any.
+    pub reply_memory: OnceLock<Arc<Memory>>,
+    /// At an api node, the number of partitions, if fragments may have a [centre](Centre). Otherwise it is 1.
+    pub partitions: usize,
+    /// In a view, the centre of a fragment with incoming patterns.
+    pub centre: Option<Centre>,
     worked: AtomicUsize,
 }
 
 impl<'a> Context<'a> {
     pub fn new(data: &'a dyn Data, mut options: Options, dataset: Dataset) -> Context<'a> {
-        let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool.clone());
+        let room = Room::of(&options.limits, options.env.sizes());
+        let memory = room.memory.clone();
         if let Some(reads) = &mut options.reads {
             reads.limit_by(options.env.sizes());
             options.limits.record_settings(reads);
@@ -146,7 +158,8 @@ impl<'a> Context<'a> {
             effort: Effort::default(),
             batch_rows: options.env.sizes().get(Size::BatchRows),
             batches: Mutex::new((0, memory.hold("the rows between its steps"))),
-            ids: Ids::new(data.dictionary(), memory.hold("its terms")),
+            ids: Ids::new(data.dictionary(), room.clone()),
+            scratch: Scratch::for_rows(&options.limits),
             traversed: Traversed::new(options.env.sizes(), memory.hold("its adjacency lists")),
             options,
             memory,
@@ -162,13 +175,22 @@ impl<'a> Context<'a> {
             query_hash: [0; 32],
             blank_prefix: OnceLock::new(),
             blanks: AtomicU64::new(0),
-            spilled: AtomicUsize::new(0),
+            overflows: AtomicU64::new(0),
+            room,
+            reply_memory: OnceLock::new(),
+            partitions: data.fragments().map_or(1, Fragments::centred_partitions),
+            centre: None,
             worked: AtomicUsize::new(0),
         }
     }
 
     pub fn optimizes(&self, optimization: Optimization) -> bool {
         !self.options.disabled.contains(&optimization)
+    }
+
+    /// Whether fragments may read the object space, and finish groups.
+    pub fn sends_centres(&self) -> bool {
+        self.partitions > 1 && self.optimizes(Optimization::Partitioning)
     }
 
     /// Whether equal rows may become one row with a weight, if these variables are needed.
@@ -184,6 +206,11 @@ impl<'a> Context<'a> {
     /// The rows to which a batch of few columns grows.
     pub fn full_rows(&self) -> usize {
         self.sizes().get(Size::BatchRows)
+    }
+
+    /// Sending so many rows takes less than a round trip.
+    pub fn few_rows(&self) -> f64 {
+        self.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64
     }
 
     /// Counts work, and pauses if that is due.
@@ -245,9 +272,9 @@ impl<'a> Context<'a> {
     }
 
     /// Whether a term is, or contains, a blank node that the query has made.
-    pub fn has_new_blank(&self, id: Id) -> bool {
+    pub fn has_new_blank(&self, id: Id) -> Result<bool> {
         let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
-        self.blanks.load(Relaxed) > 0 && self.ids.with_encoded(|own| own.get(&id).is_some_and(|text| has_it(text)))
+        Ok(self.blanks.load(Relaxed) > 0 && self.ids.kept(id)?.is_some_and(|text| has_it(&text)))
     }
 }
 

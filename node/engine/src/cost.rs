@@ -7,6 +7,7 @@ use super::access::TableCosts;
 use super::bits::Bits;
 use super::context::{Context, lock};
 use super::statistics::{Counts, FACTS_OF_SUBJECT};
+use crate::tuning::SKIPPED_PER_FACT;
 
 use super::plan::{Action, Join, Mode, Modifier, Node, Path, Role, Slot, Step, Subquery, Triple};
 use super::provider::RowProvider;
@@ -87,11 +88,18 @@ impl Triple {
         cx.statistics.counts[self.number].facts
     }
 
+    /// The work of reading all its facts.
+    pub fn scan_work(&self, cx: &Context<'_>) -> f64 {
+        let others = if self.is_incoming { cx.statistics.all_facts.min(ROWS_MAX) / SKIPPED_PER_FACT } else { 0.0 };
+        self.facts(cx) + others
+    }
+
     fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         let found = rows * self.fanout(cx, bound);
         let conflicts = cx.site.has_read_set() && !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
         let key = if cx.site.combines_patterns() { KEY_WITHOUT_SUBJECT } else { LOCAL_KEY };
-        let read = (rows * key).min(self.facts(cx) + rows);
+        let scan = self.scan_work(cx) + rows;
+        let read = if self.is_incoming && !self.slots[2].is_given(bound) { scan } else { scan.min(rows * key) };
         Cost { rows: found, work: read + found + if conflicts { CONFLICT } else { 0.0 } }
     }
 }
@@ -204,6 +212,7 @@ impl Node {
             Modifier::Group(_) | Modifier::Distinct { .. } => {
                 (input.rows * DISTINCT_FRACTION).max(input.rows.min(rows))
             }
+            Modifier::Partitioned(_) => return input,
             Modifier::Sort(sort) => input.rows.min(sort.limit as f64),
             Modifier::Slice { take, .. } => input.rows.min(*take as f64),
             Modifier::Construct { templates, .. } => input.rows * templates.len() as f64,

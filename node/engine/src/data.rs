@@ -62,6 +62,11 @@ pub trait Data: Send + Sync {
         false
     }
 
+    /// The objects, each with a predicate, whose facts are missing from its object space.
+    fn frequent_objects(&self) -> Vec<[TermId; 2]> {
+        Vec::new()
+    }
+
     /// The facts of a pattern, if they are on other nodes and so few that one look-up brings them.
     fn few_facts(&self, _pattern: Pattern) -> BoxFuture<'_, Result<Option<Vec<Fact>>>> {
         Box::pin(async { Ok(None) })
@@ -99,7 +104,7 @@ pub trait Data: Send + Sync {
         None
     }
 
-    /// Adds the terms that it has, until `found` is full. `wanted` ascends.
+    /// Adds the terms that it has beyond [`Dictionary::stored_terms`], until `found` is full. `wanted` ascends.
     fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>>;
 
     /// The distinct objects of about so many facts of a predicate at one end of a range, from that end on. It may add objects that no
@@ -138,7 +143,7 @@ pub trait Data: Send + Sync {
 
 /// Terms that are numbered from 0.
 pub trait Dictionary: Send + Sync {
-    /// The number of its terms.
+    /// All its ids are below this.
     fn ids(&self) -> Id;
 
     /// The id of each term that has one.
@@ -149,11 +154,32 @@ pub trait Dictionary: Send + Sync {
     /// The term with an id.
     fn term_id(&self, id: Id) -> Result<TermId>;
 
-    /// The ids of the terms in a range. Ids ascend as their terms do.
-    fn ids_in(&self, range: IdRange) -> Result<std::ops::Range<Id>>;
+    /// The ids of the terms in a range.
+    fn ids_in(&self, range: IdRange) -> Result<IdSet>;
+
+    /// Adds the terms that it finds by their ids alone, until `found` is full. The ids ascend.
+    fn stored_terms(&self, ids: &[Id], found: &mut EncodedTerms) -> Result<()>;
 
     /// What a function makes of each encoded term, if that is remembered or cheap to find out. It must always be the same function.
     fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>>;
+}
+
+/// Some ranges of ids.
+#[derive(Clone, Debug, Default)]
+pub struct IdSet(Vec<std::ops::Range<Id>>);
+
+impl IdSet {
+    /// Whether one of the ranges has an id.
+    #[inline]
+    pub fn contains(&self, id: Id) -> bool {
+        self.0.iter().fold(false, |any, range| any | range.contains(&id))
+    }
+}
+
+impl FromIterator<std::ops::Range<Id>> for IdSet {
+    fn from_iter<I: IntoIterator<Item = std::ops::Range<Id>>>(ranges: I) -> IdSet {
+        IdSet(ranges.into_iter().filter(|range| !range.is_empty()).collect())
+    }
 }
 
 /// The triples of a predicate in some graphs, by their subjects or by their objects.
@@ -165,6 +191,8 @@ pub struct Property<'a> {
     pub graphs: &'a Graphs,
     /// Keys are objects instead of subjects.
     pub inverse: bool,
+    /// See [`Read::by_object`].
+    pub by_object: bool,
     /// Triples with other objects than this one may be left out.
     pub object: Option<Id>,
 }
@@ -182,12 +210,14 @@ pub enum ListScan {
 
 /// The facts of a predicate, ready to be joined.
 pub struct Indexed {
-    /// The lists, as of the oldest segment.
+    /// The lists of nearly all triples.
     pub adjacency: Arc<beam_segments::Adjacency>,
-    /// Keys whose lists are not up to date. Their facts must be read.
-    pub changed: Vec<TermId>,
-    /// Only facts with these subjects count; none for all.
-    pub subjects: Option<std::ops::Range<Id>>,
+    /// The key and the value of each further triple.
+    pub added: Vec<[Id; 2]>,
+    /// Keys for which both may be wrong. Their facts must be read.
+    pub changed: Vec<Id>,
+    /// Only facts with these centres count; none for all.
+    pub centres: Option<IdSet>,
 }
 
 /// Graphs with numbers of their facts. If a graph comes several times, its numbers add up.
@@ -205,7 +235,7 @@ pub struct Read {
     pub given: [bool; 3],
     /// The keys: at least one, and each once.
     pub keys: Vec<[Id; 3]>,
-    /// Keys have an object, and its facts are read from the object space, in whatever partition their subjects are.
+    /// The facts are read from the object space, in whatever partition their subjects are.
     pub by_object: bool,
     /// Facts with other objects may be left out.
     pub objects: Option<IdRanges>,

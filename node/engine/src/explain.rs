@@ -185,6 +185,13 @@ impl List<'_> {
         let label = match modifier {
             Modifier::Group(group) if group.keys.is_empty() => "aggregate".into(),
             Modifier::Group(group) => format!("group by{}", self.printer.vars(group.keys.iter())),
+            Modifier::Partitioned(select) => {
+                let is_expected = || self.measured.is_empty() && bound.is_empty() && select.pays(self.cx, input);
+                if !self.measured.contains_key(&number) && !is_expected() {
+                    return self.node(input, depth, bound, rows, needed);
+                }
+                select.label(&self.printer)
+            }
             Modifier::Distinct { .. } => "distinct".into(),
             Modifier::Sort(sort) if sort.keys.is_empty() => "sort by term ids".into(),
             Modifier::Sort(sort) => format!("sort by{}", self.printer.vars(sort.vars())),

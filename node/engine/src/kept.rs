@@ -16,7 +16,7 @@ use crate::table::Table;
 use beam_wire::TermId;
 use bytes::Bytes;
 use foldhash::HashMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
@@ -36,6 +36,8 @@ pub struct Kept {
     /// The rows of the subqueries that must not run again.
     pub settled: Mutex<BTreeMap<SettledKey, Settled>>,
     pub gathering: Gathering,
+    /// At an api node, the objects that views have left out because they are frequent.
+    pub frequent: Mutex<BTreeSet<TermId>>,
     largest_scan: AtomicUsize,
 }
 
@@ -87,6 +89,8 @@ pub struct Index {
     pub from: usize,
     /// The keys whose lists are out of date.
     pub changed: ChangedKeys,
+    /// The keys of the added triples, which are sorted.
+    pub added: ChangedKeys,
     pub _held: Held,
 }
 
@@ -94,7 +98,8 @@ impl Kept {
     /// Releases the ids from `end` on. What can be built again is dropped, and settled rows get new ids.
     pub fn release(&self, ids: &Ids<'_>, end: Id) -> Result<()> {
         // Each field is named, so that a new one cannot be forgotten. The ignored ones hold no ids.
-        let Kept { tables, indexes, memos, languages, settled, filters: _, gathering: _, largest_scan: _ } = self;
+        let Kept { tables, indexes, memos, languages, settled, filters: _, gathering: _, frequent: _, largest_scan: _ } =
+            self;
         lock(tables).clear();
         lock(indexes).clear();
         lock(memos).clear();

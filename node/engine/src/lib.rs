@@ -28,6 +28,7 @@
 mod access;
 mod batch;
 mod bits;
+mod bloom;
 mod compile;
 mod context;
 mod cost;
@@ -74,10 +75,10 @@ mod web;
 
 pub use beam_sparql::{calls_out, words};
 pub use context::Options;
-pub use data::{Data, Dictionary, FactPage, Facts, GraphSizes, Indexed, ListScan, Property, Read};
+pub use data::{Data, Dictionary, FactPage, Facts, GraphSizes, IdSet, Indexed, ListScan, Property, Read};
 pub use dataset::{Choices, DefaultGraph, Graphs, includes};
 pub use error::QueryError;
-pub use fragment::{ALL_ID_PREFIXES, execute_fragment, id_prefix};
+pub use fragment::{ALL_ID_PREFIXES, Spool, Spooled, centres_of, execute_fragment, id_prefix};
 pub use ids::{Id, Ids, KeyTerms};
 pub use inference::Schemas;
 pub use memory::{Held, Memory, Pool};
@@ -90,7 +91,8 @@ pub use rewrite::Optimization;
 pub use rights::{Rights, graph_name};
 pub use search::{TEXT_QUERY, literal_text};
 pub use shacl::{Affected, Shapes, Write};
-pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
+pub use source::{BATCH_MAX, Centres, FactPages, Found, Fragment, Fragments, Source};
+pub use spill::ScratchSpace;
 pub use task::Task;
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
@@ -129,6 +131,8 @@ pub struct Limits {
     pub inference: Option<beam_wire::settings::Inference>,
     /// The memory that all queries of the node share.
     pub pool: Pool,
+    /// Where it keeps what does not fit into memory. Without that, it fails instead.
+    pub scratch: Option<ScratchSpace>,
     /// How the caller stops the query.
     pub control: Control,
     /// The other servers that it may call.
@@ -141,6 +145,7 @@ impl Default for Limits {
             facts_max: 2_000_000,
             memory_bytes_max: MEMORY_BYTES,
             pool: Pool::default(),
+            scratch: None,
             control: Control::default(),
             entry_facts_max: None,
             web: None,

@@ -11,6 +11,10 @@ const POOL_QUERIES: usize = 4;
 /// Queries that hold no more than this have a reserve above the pool, so that one client's large queries do not stop them.
 const SMALL_BYTES: usize = 32 << 20;
 const RESERVE_BYTES: usize = 256 << 20;
+/// What holds less than this fraction of the query's memory frees too little by spilling.
+const FREED_DIVISOR: usize = 16;
+/// A buffer spills at a third of its limit. With less than this, terms would be in too many runs.
+const BUFFER_BYTES_MIN: usize = 64 << 20;
 
 /// The memory of all queries of a view or an api node. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -49,6 +53,16 @@ impl Memory {
         fits(&self.used, self.max) && fits(&self.pool.0, self.pool_max())
     }
 
+    /// Whether something that holds so many bytes should move them to the disk.
+    pub fn should_free(&self, bytes: usize) -> bool {
+        bytes > self.max / FREED_DIVISOR && !self.can_spare(0)
+    }
+
+    /// The memory for one of the query's [buffers](crate::spill). It counts against the pool, and not against this limit.
+    pub fn for_buffer(&self) -> Arc<Memory> {
+        Memory::new(self.max.max(BUFFER_BYTES_MIN), self.pool.clone())
+    }
+
     pub fn exceeded(&self, what: &str) -> QueryError {
         QueryError::TooLarge {
             what: format!("{what} need more than {} MiB", self.max >> 20),
@@ -70,6 +84,11 @@ pub struct Held {
 }
 
 impl Held {
+    /// The memory of which it is a part.
+    pub fn memory(&self) -> &Memory {
+        &self.memory
+    }
+
     pub fn resize(&mut self, bytes: usize) -> Result<()> {
         let grows = bytes > self.bytes;
         let [query, pool] = self.set(bytes);

@@ -145,7 +145,7 @@ impl Encoder<'_> {
                 let text = terms.get(id);
                 bytes.extend((!self.is_graph).then_some(u8::from(text.is_some())));
                 match text {
-                    Some(text) if self.cx.options.repeatable && self.cx.has_new_blank(id) => {
+                    Some(text) if self.cx.options.repeatable && self.cx.has_new_blank(id)? => {
                         let term = codec::decode(text).map_err(|_| QueryError::term_missing())?;
                         bytes.extend(codec::encode(&self.relabel(term)));
                     }

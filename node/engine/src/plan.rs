@@ -10,6 +10,7 @@ use super::ids::{Id, Ids};
 use super::kept::IndexKey;
 use super::provider::RowProvider;
 use super::values::IdRanges;
+use crate::fragment::Partitioned;
 use beam_functions::Aggregate;
 use beam_wire::TermId;
 use std::cmp::Ordering;
@@ -46,6 +47,8 @@ pub enum Modifier {
         vars: Bits,
         facts: Triple,
     },
+    /// The input may run in each partition by itself.
+    Partitioned(Box<Partitioned>),
 }
 
 pub struct Group {
@@ -214,6 +217,8 @@ pub struct Triple {
     pub graphs: Graphs,
     /// GRAPH names the union, the default graph or the settings.
     pub has_reserved_name: bool,
+    /// In a fragment: its object is the centre, and its subject is not. So it is read from the object space.
+    pub is_incoming: bool,
     /// A filter drops the rows with other objects.
     pub objects: Option<IdRanges>,
 }
@@ -286,7 +291,7 @@ impl Modifier {
             }),
             Modifier::Distinct { vars, .. } => vars.with(WEIGHT),
             Modifier::Sort(sort) => &above | &sort.vars().collect(),
-            Modifier::Slice { .. } => above,
+            Modifier::Slice { .. } | Modifier::Partitioned(_) => above,
             Modifier::Construct { templates, .. } => templates.iter().flatten().filter_map(|slot| slot.var()).collect(),
             Modifier::Describe { vars, .. } => vars.clone(),
         }
@@ -366,6 +371,11 @@ impl Triple {
 
     pub fn has_graph_variable(&self) -> bool {
         self.graph.and_then(Slot::var).is_some()
+    }
+
+    /// The slot that determines the partition in which it is read.
+    pub fn centre(&self) -> Slot {
+        self.slots[if self.is_incoming { 2 } else { 0 }]
     }
 
     /// Whether a fragment has it outside of GRAPH, with its graphs as the default graph.

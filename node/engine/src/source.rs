@@ -2,10 +2,12 @@
 
 use crate::Schemas;
 use crate::dataset::Graphs;
+use crate::fragment::{Spool, Spooled};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
-use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
+use beam_wire::message::fragment::FragmentOptions;
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, Traffic, Traversal};
+use beam_wire::message::request::PartialOptions;
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::view::KEYS_MAX;
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
@@ -55,14 +57,16 @@ pub trait Source: Send + Sync {
 
 /// Views that run fragments of a query, and traversals.
 pub trait Fragments: Send + Sync {
-    /// The rows from all partitions of its subjects; none if they fill more than `chunks_max` replies. Its keys are numbered from 0.
+    /// The replies of all partitions of its centres, which wait in a spool; none if they are more than `replies_max`.
     fn run<'a>(
         &'a self,
-        fragment: &'a Piece,
-        options: &'a FragmentOptions,
-        subjects: Subjects,
-        chunks_max: usize,
-    ) -> BoxFuture<'a, Result<Option<Vec<FragmentRows>>, CallError>>;
+        fragment: &'a Fragment,
+        spool: &'a Spool,
+        replies_max: usize,
+    ) -> BoxFuture<'a, Result<Option<Vec<Spooled>>, CallError>>;
+
+    /// The number of partitions if all views take [`PartialOptions`] and [can traverse](Fragments::can_traverse), or else 1.
+    fn centred_partitions(&self) -> usize;
 
     /// See [`Data::samples`](crate::Data::samples).
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>>;
@@ -96,10 +100,23 @@ pub trait Fragments: Send + Sync {
     fn take_traffic(&self) -> Vec<Traffic>;
 }
 
-/// The subjects of a fragment, or its objects if it runs in the object space.
+/// A request for a fragment, as far as it is the same for all views.
+#[derive(Clone)]
+pub struct Fragment {
+    /// The text, the graphs and the id range. The keys are numbered from 0.
+    pub piece: Piece,
+    /// Which rows are wanted.
+    pub wanted: FragmentOptions,
+    /// How they are partitioned.
+    pub options: PartialOptions,
+    /// Which partitions are asked.
+    pub centres: Centres,
+}
+
+/// The terms that determine the partitions of a fragment's rows.
 #[derive(Clone, Copy)]
-pub enum Subjects {
-    /// Any subject.
+pub enum Centres {
+    /// Any term.
     All,
     /// A constant.
     One(TermId),

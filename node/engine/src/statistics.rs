@@ -38,7 +38,7 @@ pub const CONFINED: &str = " # confined";
 
 /// A triple pattern that needs statistics.
 pub struct Estimated {
-    slots: [Slot; 3],
+    pub slots: [Slot; 3],
     /// The only graph that it reads, if that is a named one and its size matters.
     graph: Option<TermId>,
     /// See [`Triple::objects`](crate::plan::Triple::objects).
@@ -70,7 +70,7 @@ impl Estimated {
 pub struct Statistics {
     /// By the numbers of the patterns.
     pub counts: Vec<Counts>,
-    /// The facts of the database. Only an api node knows them.
+    /// The facts of the database. Only an api node, and a fragment with a centre, know them.
     pub all_facts: f64,
 }
 
@@ -117,7 +117,7 @@ impl Statistics {
         let whole_graphs = graphs.iter().take(ESTIMATED_MAX).flatten().copied().map(whole);
         let mut asked: BTreeSet<_> = without_subject.take(ESTIMATED_MAX).chain(whole_graphs).collect();
         let all = Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any };
-        if !asked.is_empty() && cx.site.combines_patterns() {
+        if !asked.is_empty() && (cx.site.combines_patterns() || cx.centre.is_some()) {
             asked.insert(all);
         }
         let known = ask(cx, asked).await?;

@@ -26,6 +26,11 @@ pub struct EncodedTerms {
 }
 
 impl EncodedTerms {
+    /// An empty set that is full beyond so many bytes.
+    pub(super) fn within(bytes_max: usize) -> EncodedTerms {
+        EncodedTerms { bytes_max, ..EncodedTerms::default() }
+    }
+
     /// Adds an encoded term.
     pub fn add(&mut self, id: Id, term: &[u8]) {
         self.spans.insert(id, self.bytes.len() as u32..(self.bytes.len() + term.len()) as u32);
@@ -143,9 +148,15 @@ impl<'a> Slices<'a> {
             if self.vars.contains(var) {
                 ids.extend(bound);
             } else {
-                for id in bound {
-                    ids.extend((!cx.is_node(id)?).then_some(id));
-                }
+                let bound = Vec::from_iter(bound);
+                let terms = cx.ids.term_ids(&bound)?;
+                ids.extend(
+                    bound
+                        .into_iter()
+                        .zip(terms)
+                        .filter(|(_, term)| !term.is_iri() && !term.is_blank())
+                        .map(|(id, _)| id),
+                );
             }
         }
         ids.sort_unstable();
@@ -154,14 +165,23 @@ impl<'a> Slices<'a> {
     }
 }
 
-async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<EncodedTerms> {
+async fn load(cx: &Context<'_>, mut ids: Vec<Id>, bytes_max: usize) -> Result<EncodedTerms> {
     debug_assert!(ids.is_sorted(), "views read terms in the order of their ids");
-    let mut terms = EncodedTerms { bytes_max, ..EncodedTerms::default() };
+    let mut terms = EncodedTerms::within(bytes_max);
     let mut wanted = Vec::new();
     terms.spans.reserve(ids.len());
     terms.bytes.reserve(128 * ids.len());
+    let count = ids.len();
+    if let Some(dictionary) = cx.data.dictionary() {
+        dictionary.stored_terms(&ids, &mut terms)?;
+        if terms.spans.len() == count || terms.is_full() {
+            return Ok(terms);
+        }
+        ids.retain(|id| !terms.spans.contains_key(id));
+    }
+
     let term_ids = cx.ids.term_ids(&ids)?;
-    for (id, term) in ids.iter().copied().zip(term_ids) {
+    for (id, term) in ids.into_iter().zip(term_ids) {
         let start = terms.bytes.len() as u32;
         if term.is_inline() && term.encode_inline(&mut terms.bytes) {
             terms.spans.insert(id, start..terms.bytes.len() as u32);
@@ -169,12 +189,10 @@ async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Encode
             wanted.push((id, term));
         }
     }
-    cx.ids.with_encoded(|own| {
-        wanted.retain(|(id, _)| own.get(id).filter(|_| !terms.is_full()).map(|text| terms.add(*id, text)).is_none());
-    });
+    cx.ids.read_kept(&mut wanted, &mut terms)?;
     if !wanted.is_empty() && !terms.is_full() {
         cx.data.terms(wanted, &mut terms).await?;
     }
-    let is_missing = terms.spans.len() < ids.len() && !terms.is_full() && !cx.site.lacks_terms();
+    let is_missing = terms.spans.len() < count && !terms.is_full() && !cx.site.lacks_terms();
     if is_missing { Err(QueryError::term_missing()) } else { Ok(terms) }
 }

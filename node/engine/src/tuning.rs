@@ -75,3 +75,7 @@ pub const WIDTH_DIVISOR: f64 = 8.0;
 pub const PAIRS: usize = 50_000;
 /// The walks that are made together at first, and the most by which that is multiplied each time. [1.01, 1.00]
 pub const WALKS_GROWTH: usize = 16;
+
+/// The object space has no order by predicate. A view skips so many of its rows in the time that one fact takes to reach
+/// an api node. That is estimated from profiles, and was not varied.
+pub const SKIPPED_PER_FACT: f64 = 64.0;

@@ -18,6 +18,7 @@ use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions, config};
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::{Dns, Env, Sizes, Task};
+use beam_wire::quic::OwnNode;
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{ClientRole, Identity, Name, Role};
 use dns::LocalDns;
@@ -54,6 +55,8 @@ pub struct Local {
     resolver: Arc<dyn Dns>,
     sizes: Sizes,
     running: BTreeMap<Name, Node>,
+    /// The node of a process that has only one. Its clients call it in memory.
+    only_node: OwnNode,
     dns: Option<Arc<DnsServer>>,
     following: Vec<Task>,
     _certifying: Option<Task>,
@@ -116,6 +119,7 @@ impl Local {
             wan,
             sizes: Sizes::default(),
             running: BTreeMap::new(),
+            only_node: OwnNode::default(),
             dns: None,
             following: Vec::new(),
             _certifying: None,
@@ -191,9 +195,13 @@ impl Local {
         let env = self.env_of(&node.datacenter, &node.roles).child(name.as_str());
         let directory = node_directory(&self.directory, name);
         let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
-        Node::start_following(env, NodeOptions { backup: self.backup.clone(), ..options }, self.live.clone())
-            .await
-            .with_context(|| format!("cannot start node {name}"))
+        let starting =
+            Node::start_following(env, NodeOptions { backup: self.backup.clone(), ..options }, self.live.clone());
+        let node = starting.await.with_context(|| format!("cannot start node {name}"))?;
+        if self.own.len() == 1 {
+            node.announce_as(&self.only_node);
+        }
+        Ok(node)
     }
 
     fn nodes_of(&self, datacenter: &Name) -> Vec<Name> {
@@ -236,6 +244,7 @@ impl Local {
         let env = self.env(datacenter).child("client");
         let options = ClientOptions::new(&self.topology.zone, allowed.to_vec(), self.credentials("admin")?.tls(&env)?);
         let client = Client::connect(env, options.prefer(datacenter)).await?;
+        client.share_process_with(self.only_node.clone());
         client.watch_certificate(self.certs(), "admin")?;
         if allowed.len() == self.topology.datacenters.len() {
             client.follow_topology(&self.live);

@@ -8,6 +8,7 @@ use beam_control::repartition::Nodes;
 use beam_control::truncation::TruncateOptions;
 use beam_control::upgrade;
 use beam_disk::Disk;
+use beam_engine::ScratchSpace;
 use beam_log::consensus::options::Admission;
 use beam_log::recovery::restore::Stage;
 use beam_log::storage::options::StoreOptions as LogStoreOptions;
@@ -41,6 +42,8 @@ pub(super) struct Start {
     pub restart: Arc<Watched<Option<String>>>,
     pub log_disk: Option<Arc<dyn Disk>>,
     pub log_store: LogStoreOptions,
+    /// Where the api role keeps the temporary files of queries.
+    pub scratch_directory: PathBuf,
     pub view_directory: PathBuf,
     pub view_store: StoreOptions,
 }
@@ -118,7 +121,9 @@ impl Start {
         if self.node.has_role(Role::Api) {
             let names = (self.node.name.clone(), self.node.datacenter.clone());
             let (guard, peers, directory) = (self.guard.clone(), self.peers.clone(), self.directory.clone());
-            let options = ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
+            let mut options = ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
+            let budget = self.view_store.budget.clone();
+            options.limits.scratch = Some(ScratchSpace { directory: self.scratch_directory.as_path().into(), budget });
             let api = ApiRole::start(&self.env, options, names, guard, peers, directory, self.log.clone());
             self.roles.start(|running| running.api = Some(api));
         }
@@ -145,8 +150,8 @@ fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, 
         spare_after: _,
     } = topology.view;
     let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
-    // Heartbeats of the log must not wait for a view.
-    options.reads_inline = !node.has_role(Role::Log);
+    // Heartbeats of the log must not wait for a view. A single node sends none.
+    options.reads_inline = !node.has_role(Role::Log) || topology.nodes.len() == 1;
     options.store = StoreOptions { cache_bytes, ..store };
     options.history = history.map(History::Entries).or(history_time.map(History::Time)).unwrap_or(options.history);
     options.history_bytes = history_bytes.unwrap_or(options.history_bytes);

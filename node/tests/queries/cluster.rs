@@ -8,7 +8,8 @@ use beam_node::local::wan::{Lab, Wan};
 use beam_rdf::convert::from_quad;
 use beam_testbed::TopologyBuilder;
 use beam_wire::Role;
-use beam_wire::env::Sizes;
+use beam_wire::env::{Size, Sizes};
+use beam_wire::message::query::Operator;
 use oxrdf::{Dataset, GraphName, NamedOrBlankNode, Triple};
 use std::time::Duration;
 
@@ -34,15 +35,16 @@ pub struct Cluster {
 impl Cluster {
     /// Each partition has a view in two of the datacenters. The first view is also an api node.
     pub fn start(partitions: usize) -> Cluster {
-        Cluster::with_cache(partitions, None)
+        Cluster::with(partitions, None, Sizes::tiny())
     }
 
     /// Its views have no memory for adjacency lists, or for anything else that they cache.
     pub fn without_cache(partitions: usize) -> Cluster {
-        Cluster::with_cache(partitions, Some(0))
+        Cluster::with(partitions, Some(0), Sizes::tiny().with(Size::NumberedIds, usize::MAX))
     }
 
-    fn with_cache(partitions: usize, cache_mib: Option<u32>) -> Cluster {
+    /// With another cache than the default, or with other sizes than the tiny ones.
+    pub fn with(partitions: usize, cache_mib: Option<u32>, sizes: Sizes) -> Cluster {
         let datacenters = ["a", "b", "c"];
         let mut builder = TopologyBuilder::new(&datacenters)
             .everywhere("log", &[Role::Log, Role::Api])
@@ -56,7 +58,7 @@ impl Cluster {
         topology.view.cache_mib = cache_mib;
         let runtime =
             tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
-        let sizes = Sizes::tiny();
+
         let (local, client) = runtime.block_on(async {
             let wan = Wan::new(Lab::None, &topology).unwrap();
             let (dns, datacenters) = (topology.dns.servers[0], topology.datacenters.clone());
@@ -92,6 +94,12 @@ impl Cluster {
     /// The newest version.
     pub fn version(&self) -> Position {
         Position::Exact(self.runtime.block_on(self.client.query_all("ASK {}", Position::Latest)).unwrap().version)
+    }
+
+    /// Runs a query about `http://example.com/`, and returns its operators.
+    pub fn analyze(&self, query: &str) -> Vec<Operator> {
+        let text = format!("PREFIX : <http://example.com/> {query}");
+        self.runtime.block_on(self.client.analyze(&text, self.position)).expect(query).operators
     }
 
     pub fn content(&self) -> Dataset {

@@ -33,6 +33,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ApiEvaluate => call::<request::ApiEvaluate>,
         Kind::ApiPlan => call::<request::ApiPlan>,
         Kind::ApiModify => call::<request::ApiModify>,
+        Kind::ViewPartial => call::<request::FragmentRequest>,
         Kind::ViewEvaluate => call::<request::ViewEvaluate>,
         Kind::Hello => call::<hello::Greeting>,
         Kind::LogAppendMarked => call::<log::LogAppendMarked>,

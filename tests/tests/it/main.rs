@@ -14,6 +14,7 @@ mod export;
 mod exposure;
 mod fallback;
 mod follow;
+mod frequent;
 mod healing;
 mod health;
 mod history;

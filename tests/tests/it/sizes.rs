@@ -38,6 +38,8 @@ fn every_size_is_crossed() {
 async fn story(world: SimWorld) -> Result<()> {
     // An export divides what a copy writes at a time, so that must be more than a batch of the export.
     let sizes = Sizes::tiny().with(Size::CopyWriteRecords, 64);
+    // The views are too large to be merged into one layer, or to number all their layers.
+    let sizes = sizes.with(Size::MergedIds, 400).with(Size::NumberedIds, 400);
     let mut cluster = SimCluster::start(world.with_sizes(sizes.clone()), 0.0, one_datacenter).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;

@@ -116,6 +116,16 @@ sizes! {
     ResultPageBytes = 1 << 20, tiny 8 << 10;
     /// The export of a larger graph is a copy, since only a copy keeps its version for as long as the output takes.
     SmallGraphFacts = 250_000, tiny 20;
+    /// An object is never frequent with fewer facts of one predicate.
+    FrequentFacts = 8_192, tiny 6;
+    /// The layers of a view are numbered together up to so many ids. A query reads further ones by their terms.
+    NumberedIds = 1 << 30, tiny 600;
+    /// The inputs of a merge have at most so many ids together. Usually the size of the cache allows fewer.
+    MergedIds = 1 << 30, tiny 1 << 20;
+    /// A query moves so many terms or texts to files. Usually its memory decides.
+    ResidentTerms = usize::MAX, tiny 96;
+    /// The owner of an object counts its facts up to this number. Beyond that, all partitions estimate them.
+    RareFacts = 1024, tiny 4;
 }
 
 /// A value for each [`Size`], and which of them were reached. Clones share that.

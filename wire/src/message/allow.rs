@@ -130,6 +130,7 @@ mod tests {
         ApiPlan        - - -  r w a
         ApiModify      - - -  - w a
         ViewEvaluate   - - A  - - a
+        ViewPartial    - - A  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -161,12 +161,12 @@ kinds! {
     ViewDifference   = 142, 3, View,                    [Api],            Some(Admin);
     ViewEffects      = 143, 3, View,                    [Api],            Some(Admin);
     ViewMarks        = 144, 3, View,                    [Api],            Some(Admin);
-    ViewFragment     = 154, 3, View,                    [Api],            Some(Admin);
     ViewSample       = 155, 3, View,                    [Api],            Some(Admin);
     ViewSearch       = 157, 3, View,                    [Api],            Some(Admin);
     ViewIndexes      = 158, 3, View,                    [Api],            Some(Admin);
     ViewLastWrite    = 161, 3, View,                    [Api],            Some(Admin);
     ViewEvaluate     = 173, 4, View,                    [Api],            Some(Admin);
+    ViewPartial      = 174, 4, View,                    [Api],            Some(Admin);
 
     // No node is a client: the key of a node must not read or write data.
     ApiHealth        =  29, 3, Api(Admission::Status),  [],               Some(Reader);
@@ -210,6 +210,7 @@ kinds! {
     ViewQuery        = 112, 2, Translated,              [Api],            Some(Admin);
     ViewPiece        = 114, 2, Translated,              [Api],            Some(Admin);
     ViewPieceOf      = 120, 3, Translated,              [Api],            Some(Admin);
+    ViewFragment     = 154, 3, Translated,              [Api],            Some(Admin);
     ApiQueryWith     = 130, 3, Translated,              [],               Some(Reader);
     ApiExplainWith   = 131, 3, Translated,              [],               Some(Reader);
     ApiUpdateWith    = 132, 3, Translated,              [],               Some(Writer);

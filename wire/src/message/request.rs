@@ -9,7 +9,7 @@ use super::scope::Scope;
 use super::tagged::{Tagged, calls_with_options, options};
 use super::view::TermsChunk;
 use super::{Call, Kind};
-use crate::{Name, Position, Range, Term, TermId, TransactionId, Version, codec};
+use crate::{Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +19,7 @@ calls_with_options! {
     ApiModify: ApiModify + UpdateOptions -> CountedOutcome;
     ApiTransact: TransactRequest + TransactOptions -> TransactReply;
     ViewEvaluate: ViewEvaluate + QueryOptions -> ResultChunk;
+    ViewPartial: FragmentRequest + PartialOptions -> FragmentReply;
     ViewTraverse: TraverseRequest + TraverseOptions -> AdjacencyLists;
     ViewTerms: TermsRequest + TermsOptions -> TermsChunk;
 }
@@ -222,12 +223,43 @@ pub struct FragmentRequest {
     pub memory_bytes: u64,
     /// Which rows are wanted.
     pub wanted: FragmentOptions,
+    /// Its options.
+    #[serde(skip)]
+    pub options: PartialOptions,
 }
 
-impl Call for FragmentRequest {
-    const KIND: Kind = Kind::ViewFragment;
-    type Item = ();
-    type Reply = FragmentRows;
+impl FragmentRequest {
+    /// The spaces in which a view must hold the range.
+    pub fn spaces(&self) -> &[Space] {
+        match self.options.centre {
+            Some(_) => &[Space::Subject, Space::Object],
+            None => std::slice::from_ref(&self.wanted.space),
+        }
+    }
+}
+
+options! {
+    /// How the rows of a fragment are partitioned, and how much of the work a view does.
+    pub struct PartialOptions {
+        /// The variable whose terms are at the points of the range. A pattern that has it only as its object is read from
+        /// the object space, and any other from the subject space. The view must hold the range in both.
+        1 required centre: Option<String>,
+        /// The text is a whole SELECT, which the view evaluates with all its modifiers. No row is undecided.
+        2 required is_select: bool,
+    }
+}
+
+/// A part of the answer to a [`FragmentRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum FragmentReply {
+    /// Some rows. Without any, it only shows that the view is computing.
+    Rows(FragmentRows),
+    /// Encoded terms that a SELECT has computed, for the rows that follow.
+    Terms(Vec<(TermId, Bytes)>),
+    /// The answer has no rows with these centres, because they are frequent objects. The caller must find those.
+    LeftOut(Vec<TermId>),
+    /// The SELECT needs a term that the view lacks. Its earlier replies do not count.
+    LacksTerm,
 }
 
 options! {

@@ -39,7 +39,7 @@ pub use directory::{Directory, DirectoryOptions, DiscoveryError, NodeAddress};
 pub use endpoint::{Endpoint, EndpointError, EndpointOptions};
 pub use frame::{FRAME_BYTES_MAX, REPLY_BYTES_MAX, TraceContext};
 pub use peer::{Peer, PeerInfo};
-pub use peers::{Peers, Target};
+pub use peers::{OwnNode, Peers, Target};
 pub use serve::{Handle, Incoming, ItemReader, ReplyWriter, Service};
 
 pub use crate::message::hello::Lane;

@@ -3,8 +3,7 @@
 use super::Lane;
 use super::call::{CallOptions, Caller};
 use super::frame::{FrameError, reason};
-use super::peers::Lifetime;
-use super::stream::{Input, Output};
+use super::peers::{Lifetime, Neighbour};
 use super::untyped::{self, AfterRequest, Items, Replies};
 use crate::codec;
 use crate::env::Env;
@@ -52,26 +51,19 @@ pub struct Peer {
     info: Arc<PeerInfo>,
     support: Arc<Support>,
     lifetime: Arc<Lifetime>,
-    /// The connection leads back to this endpoint.
-    pub(super) is_self: bool,
+    /// Set if the other end of the connection is in this process, and belongs to the same node.
+    pub(super) neighbour: Option<Arc<Neighbour>>,
 }
 
 impl Peer {
-    pub(super) fn new(
-        env: Env,
-        connection: Connection,
-        info: PeerInfo,
-        support: Support,
-        lifetime: Lifetime,
-        is_self: bool,
-    ) -> Self {
+    pub(super) fn new(env: Env, connection: Connection, info: PeerInfo, support: Support, lifetime: Lifetime) -> Self {
         Self {
             env,
             connection,
             info: Arc::new(info),
             support: Arc::new(support),
             lifetime: Arc::new(lifetime),
-            is_self,
+            neighbour: None,
         }
     }
 
@@ -103,26 +95,25 @@ impl Peer {
     /// # Errors
     /// If the connection is lost or the deadline is exceeded.
     pub async fn call<C: Call>(&self, request: &C, options: CallOptions) -> Result<Caller<C>, CallError> {
-        self.open(None, Encoded::of(request), Caller::<C>::after_request(), options).await.map(Caller::new)
+        self.open(Encoded::of(request), Caller::<C>::after_request(), options).await.map(Caller::new)
     }
 
     /// Starts a call without items, and returns its encoded replies.
     #[doc(hidden)]
     pub async fn call_encoded(&self, request: Encoded, deadline: Instant) -> Result<Replies, CallError> {
-        Ok(self.open(None, request, AfterRequest::Nothing, CallOptions { deadline: Some(deadline) }).await?.1)
+        Ok(self.open(request, AfterRequest::Nothing, CallOptions { deadline: Some(deadline) }).await?.1)
     }
 
     /// Starts a call on streams in memory, or else on the connection.
-    pub(super) fn open(
+    fn open(
         &self,
-        in_memory: Option<(Output, Input)>,
         request: Encoded,
         after: AfterRequest,
         options: CallOptions,
     ) -> BoxFuture<'_, Result<(Items, Replies), CallError>> {
         Box::pin(async move {
             let streams = async {
-                if let Some(streams) = in_memory {
+                if let Some(streams) = self.neighbour.as_ref().and_then(|neighbour| neighbour.open(self)) {
                     return Ok(streams);
                 }
                 let (send, receive) = self.connection.open_bi().await.map_err(FrameError::Lost)?;

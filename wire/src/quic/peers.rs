@@ -2,17 +2,18 @@
 
 mod handshake;
 mod lifetime;
+mod neighbour;
 mod opened;
 mod outages;
 mod places;
 
 pub(super) use lifetime::Lifetime;
+pub(super) use neighbour::Neighbour;
+pub use neighbour::OwnNode;
 
 use super::frame::{Budget, FrameReader, FrameWriter, reason};
 use super::peer::{Refusal, certificate};
 use super::serve::dispatch;
-use super::stream::pipe;
-use super::untyped::{AfterRequest, Items, Replies};
 use super::{CallOptions, Caller, Directory, Endpoint, Lane, Peer, PeerInfo, Service};
 use crate::env::{Env, Watched};
 use crate::error::{CallError, Code};
@@ -20,7 +21,6 @@ use crate::identity::{Identity, Role};
 use crate::ids::Name;
 use crate::message::Call;
 use crate::message::support::Support;
-use crate::message::tagged::Encoded;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -105,6 +105,8 @@ struct State {
     failed_dials: Arc<Watched<()>>,
     /// See [`Peers::log_failures`].
     outages: Option<Outages>,
+    /// See [`Peers::share_process_with`].
+    own_node: Option<OwnNode>,
     /// The memory for incomplete requests of each connected peer.
     budgets: BTreeMap<Identity, Weak<Budget>>,
 }
@@ -183,36 +185,12 @@ impl Peers {
         dial.await
     }
 
-    /// As [`Peer::call`], for a peer of this pool. If that is the node itself, the frames stay in memory. Permissions, deadline and
-    /// cancellation are the same.
+    /// [`Peer::call`] with a deadline.
     ///
     /// # Errors
     /// As [`Peer::call`].
     pub async fn call<C: Call>(&self, peer: &Peer, request: &C, deadline: Instant) -> Result<Caller<C>, CallError> {
-        self.open_call(peer, Encoded::of(request), Caller::<C>::after_request(), deadline).await.map(Caller::new)
-    }
-
-    /// As [`Peers::call`], on encoded messages, for a call without items.
-    #[doc(hidden)]
-    pub async fn call_encoded(&self, peer: &Peer, request: Encoded, deadline: Instant) -> Result<Replies, CallError> {
-        Ok(self.open_call(peer, request, AfterRequest::Nothing, deadline).await?.1)
-    }
-
-    async fn open_call(
-        &self,
-        peer: &Peer,
-        request: Encoded,
-        after: AfterRequest,
-        deadline: Instant,
-    ) -> Result<(Items, Replies), CallError> {
-        let options = CallOptions { deadline: Some(deadline) };
-        if !peer.is_self {
-            return peer.open(None, request, after, options).await;
-        }
-        let (requests, replies) = (pipe(), pipe());
-        let caller = peer.open(Some((requests.0, replies.1)), request, after, options).await?;
-        self.dispatch(peer, FrameWriter::new(replies.0), FrameReader::new(requests.1));
-        Ok(caller)
+        peer.call(request, CallOptions { deadline: Some(deadline) }).await
     }
 
     /// The peers of all current connections.
@@ -396,9 +374,8 @@ impl Peers {
     ) -> Peer {
         let env = &self.inner.env;
         let lifetime = Lifetime::new(env.unix_time(), info.not_after.min(our_end));
-        let is_self =
-            info.identity == self.inner.endpoint.certified().0 && info.hello.boot == self.inner.service.hello().boot;
-        let peer = Peer::new(env.clone(), connection, info, support, lifetime, is_self);
+        let mut peer = Peer::new(env.clone(), connection, info, support, lifetime);
+        peer.neighbour = self.neighbour(&peer);
         let id = self.inner.state().insert(peer.clone());
         let peers = self.clone();
         let served = peer.clone();

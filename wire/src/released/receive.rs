@@ -6,7 +6,7 @@ use crate::message::Kind;
 use crate::message::api::{ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch, ApiWatchFrom};
 use crate::message::backup::{ApiBackups, Backups, LogBackupNote, LogBackups};
 use crate::message::contain::{QueryText, ViewPieceOf};
-use crate::message::fragment::{FragmentOptions, ViewLanguages};
+use crate::message::fragment::{FragmentOptions, FragmentRows, ViewFragment, ViewLanguages};
 use crate::message::history::ApiTransactFor;
 use crate::message::log::{LogAppendMarked, LogFollow, Place};
 use crate::message::options::{
@@ -15,8 +15,8 @@ use crate::message::options::{
 use crate::message::ownership::{ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity};
 use crate::message::query::{ApiExplain, ViewPiece, ViewQuery, ViewTraverse};
 use crate::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, FragmentRequest, QueryBody, QueryOptions, TermsOptions, TermsRequest,
-    TransactOptions, TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions, ViewEvaluate,
+    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, QueryBody, QueryOptions, TermsOptions,
+    TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions, ViewEvaluate,
 };
 use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
 use crate::message::tagged::decode_request;
@@ -76,8 +76,9 @@ pub(crate) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>,
             view_query(ViewQueryWith { query, union_default_graph: None, infer: None, purpose: Purpose::Answer })
         }
         Kind::ViewQueryWith => view_query(decode_request(bytes)?),
-        Kind::ViewPiece => fragment(as_its_own_query(decode_request(bytes)?)),
-        Kind::ViewPieceOf => fragment(decode_request(bytes)?),
+        Kind::ViewFragment => Translated::with_replies(fragment(decode_request(bytes)?), rows_of),
+        Kind::ViewPiece => piece(as_its_own_query(decode_request(bytes)?)),
+        Kind::ViewPieceOf => piece(decode_request(bytes)?),
         Kind::ViewTraverseWith => {
             let ViewTraverseWith { traverse: ViewTraverse { at, range, traversal }, graphs } = decode_request(bytes)?;
             Translated::to(TraverseRequest { at, range, traversal, options: TraverseOptions { graphs: Some(graphs) } })
@@ -163,10 +164,19 @@ fn as_its_own_query(piece: ViewPiece) -> ViewPieceOf {
 }
 
 /// The caller takes all rows for undecided.
-fn fragment(ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes }: ViewPieceOf) -> Translated {
-    let request =
-        FragmentRequest { at, range, fragment: piece, query, memory_bytes, wanted: FragmentOptions::default() };
-    Translated::with_replies(request, |reply| [reply.rows])
+fn piece(piece: ViewPieceOf) -> Translated {
+    let request = fragment(ViewFragment { piece, options: FragmentOptions::default() });
+    Translated::with_replies(request, |reply| rows_of(reply).map(|reply| reply.rows))
+}
+
+fn fragment(ViewFragment { piece, options: wanted }: ViewFragment) -> FragmentRequest {
+    let ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes } = piece;
+    FragmentRequest { at, range, fragment: piece, query, memory_bytes, wanted, options: Default::default() }
+}
+
+/// A fragment without options has no other replies than rows.
+fn rows_of(reply: FragmentReply) -> Option<FragmentRows> {
+    if let FragmentReply::Rows(rows) = reply { Some(rows) } else { None }
 }
 
 fn backup_update(note: LogBackupNote) -> LogBackupUpdate {

@@ -9,17 +9,19 @@ use crate::message::api::{
     ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiWatch, ApiWatchFrom, CountedOutcome, WatchReply, Watched,
 };
 use crate::message::backup::{ApiBackups, Backups, LogBackupNote, LogBackups};
-use crate::message::fragment::ViewLanguages;
+use crate::message::contain::ViewPieceOf;
+use crate::message::fragment::{ViewFragment, ViewLanguages};
 use crate::message::history::ApiTransactFor;
 use crate::message::log::{AppendedMarked, Followed, LogAppendMarked, LogFollow, Place};
 use crate::message::options::{
     ApiExplainWith, ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions, ViewQueryWith, ViewTraverseWith,
 };
 use crate::message::ownership::{ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate};
-use crate::message::query::{ApiExplain, ViewQuery, ViewTraverse};
+use crate::message::query::{ApiExplain, ViewPiece, ViewQuery, ViewTraverse};
 use crate::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, QueryBody, QueryOptions, TermsOptions, TermsRequest, TransactOptions,
-    TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions, ViewEvaluate,
+    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, PartialOptions, QueryBody, QueryOptions,
+    TermsOptions, TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions,
+    ViewEvaluate,
 };
 use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
 use crate::message::support::Support;
@@ -75,6 +77,7 @@ fn to_released(request: &Encoded, peer: &Support) -> Result<Option<Translated>, 
         }
 
         Kind::ViewEvaluate => view_query(request.decode()?)?,
+        Kind::ViewPartial => return Ok(fragment(request.decode()?)),
         Kind::ViewTraverse => {
             let TraverseRequest { at, range, traversal, options: TraverseOptions { graphs } } = request.decode()?;
             let traverse = ViewTraverse { at, range, traversal };
@@ -147,6 +150,13 @@ fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvalua
     let (sparql, purpose) = text_of(body)?;
     let query = ViewQuery { at, sparql, base_iri, scope, wanted, repeatable };
     Ok(Translated::to(ViewQueryWith { query, union_default_graph, infer, purpose }))
+}
+
+fn fragment(request: FragmentRequest) -> Option<Translated> {
+    let FragmentRequest { at, range, fragment, query, memory_bytes, wanted, options } = request;
+    let PartialOptions { centre: None, is_select: false } = options else { return None };
+    let piece = ViewPieceOf { piece: ViewPiece { at, range, piece: fragment }, query, memory_bytes };
+    Some(Translated::with_replies(ViewFragment { piece, options: wanted }, |rows| [FragmentReply::Rows(rows)]))
 }
 
 fn text_of(body: QueryBody) -> Result<(String, Purpose), CallError> {

@@ -151,7 +151,7 @@ pub struct View {
     pub scan_hours: Option<u32>,
     /// The maximum number of concurrent calls to a view. Further calls are rejected.
     pub calls: Option<u32>,
-    /// The memory in which a view keeps parts of its data for reading, in MiB.
+    /// The memory in which a view keeps parts of its data for reading, in MiB. The default follows the machine.
     pub cache_mib: Option<u32>,
     /// For how long a replica does not respond before a spare takes over. The default is [`SPARE_AFTER`].
     pub spare_after: Option<Duration>,

@@ -46,6 +46,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiEvaluate => names::<request::ApiEvaluate>(kind),
         Kind::ApiPlan => names::<request::ApiPlan>(kind),
         Kind::ApiModify => names::<request::ApiModify>(kind),
+        Kind::ViewPartial => names::<request::FragmentRequest>(kind),
         Kind::ViewEvaluate => names::<request::ViewEvaluate>(kind),
         Kind::NodeConfig => names::<beam_wire::message::config::NodeConfig>(kind),
         Kind::NodeRevocations => {

@@ -5,7 +5,6 @@ use super::{Samples, hex, type_name};
 use beam_wire::message::Call;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::contain::ViewPieceOf;
-use beam_wire::message::fragment::ViewFragment;
 use beam_wire::message::query::{Traversal, Wanted};
 use beam_wire::message::request::*;
 use beam_wire::message::scope::Scope;
@@ -69,8 +68,18 @@ pub fn add(samples: &mut Samples) {
     request(samples, TermsRequest { at, ids, options: TermsOptions { languages_only: true } });
 
     let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
-    let released = Encoded::of(&ViewFragment { piece, options: Default::default() });
-    request(samples, released.decode::<FragmentRequest>().unwrap());
+    let ViewPieceOf { piece, query, memory_bytes } = piece;
+    let options = PartialOptions { centre: Some("v3".into()), is_select: true };
+    let wanted = Default::default();
+    request(
+        samples,
+        FragmentRequest { at, range: piece.range, fragment: piece.piece, query, memory_bytes, wanted, options },
+    );
+    let id = beam_wire::TermId([1; 17]);
+    samples.add("rows", FragmentReply::Rows(Default::default()));
+    samples.add("terms", FragmentReply::Terms(vec![(id, vec![0, 1, b'a'].into())]));
+    samples.add("left-out", FragmentReply::LeftOut(vec![id]));
+    samples.add("lacks-term", FragmentReply::LacksTerm);
 }
 
 fn request<C: Call + PartialEq + Debug>(samples: &mut Samples, request: C) {

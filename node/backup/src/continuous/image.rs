@@ -4,7 +4,7 @@ use super::catalog::Parts;
 use super::names::{BASES, BaseName, TWIN, part_object};
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
-use beam_view::storage::LAYOUT;
+use beam_view::storage::{IMAGE_LAYOUTS, LAYOUT};
 use beam_wire::env::Env;
 use beam_wire::message::log::LogIdentity;
 use beam_wire::message::view::{FileHashes, Served};
@@ -81,7 +81,7 @@ impl Manifest {
 
     pub async fn read_object(env: &Env, bucket: &Bucket, name: &str) -> Result<Manifest> {
         let manifest: Manifest = bucket.get_value(env, name).await?;
-        if manifest.layout != LAYOUT {
+        if !IMAGE_LAYOUTS.contains(&manifest.layout) {
             let why =
                 format!("has views of layout {}, and this version of Beam reads layout {LAYOUT}", manifest.layout);
             return Err(ContinuousError::NotRestorable(format!("{}/{name} {why}", bucket.url())));

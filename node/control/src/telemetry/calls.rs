@@ -34,7 +34,7 @@ fn name(kind: Kind) -> Option<&'static str> {
         Kind::ViewLookup
         | Kind::ViewEvaluate
         | Kind::ViewNext
-        | Kind::ViewFragment
+        | Kind::ViewPartial
         | Kind::ViewSample
         | Kind::ViewLastWrite
         | Kind::ViewSearch

@@ -2,7 +2,7 @@
 //!
 //! Ranges that several views report are compared one by one. Where partitions differ so much that no ranges match, the checksums of parts
 //! are added up to that of the whole. If more than half of the views of a range agree, the others are wrong; otherwise only a scan, or a
-//! further replica, can tell. Last, the facts by subject must be the facts by object.
+//! further replica, can tell. Last, the facts by subject must be the facts by object, unless some objects are frequent.
 
 use beam_wire::message::view::{RangeChecksum, Served, ViewVerifyReply};
 use beam_wire::{LogIndex, Name, Point, Range, SetHash, Space};
@@ -149,7 +149,9 @@ pub fn compare(reported: &[ViewChecksums]) -> Comparison {
     }
     comparison.findings.extend(difference(What::Verdicts, None, &verdicts));
     let [subject, object] = [Space::Subject, Space::Object].map(|space| total(&live, space));
-    if let (Some(subject), Some(object)) = (subject, object) {
+    if reported.iter().flat_map(|view| &view.reply.sums).any(is_frequent) {
+        comparison.facts = subject.map(|(facts, _)| facts);
+    } else if let (Some(subject), Some(object)) = (subject, object) {
         comparison.facts = Some(subject.0);
         // If a view is wrong, this follows from it.
         if subject != object && comparison.findings.is_empty() {
@@ -167,13 +169,35 @@ fn gather<'a>(
     of: impl Fn(&'a ViewVerifyReply) -> &'a [RangeChecksum],
 ) -> BTreeMap<Served, Votes> {
     let mut all: BTreeMap<Served, Votes> = BTreeMap::new();
+    let disputed = disputed_points(reported.iter().map(|view| of(&view.reply)));
+    let is_comparable =
+        |sum: &&RangeChecksum| !is_frequent(sum) && !disputed.iter().any(|point| has_object(sum, *point));
     for view in reported {
-        for RangeChecksum { served, count, sum } in of(&view.reply) {
+        for RangeChecksum { served, count, sum } in of(&view.reply).iter().filter(is_comparable) {
             let votes = all.entry(*served).or_default();
             votes.entry((*count, *sum)).or_default().push([view.node.clone()].into());
         }
     }
     all
+}
+
+/// Whether an entry is no checksum, but names a frequent object whose facts the view's object space lacks.
+fn is_frequent(RangeChecksum { served, count, sum }: &RangeChecksum) -> bool {
+    served.range.first == served.range.last && *count == 0 && *sum != SetHash::default()
+}
+
+fn has_object(sum: &RangeChecksum, point: Point) -> bool {
+    sum.served.space == Space::Object && sum.served.range.contains(point)
+}
+
+/// The points of the objects that are frequent for only some of their views. Their ranges cannot be compared.
+fn disputed_points<'a>(views: impl Iterator<Item = &'a [RangeChecksum]> + Clone) -> BTreeSet<Point> {
+    let is_disputed = |frequent: &&RangeChecksum| {
+        let holds = |sums: &&[RangeChecksum]| sums.iter().any(|sum| has_object(sum, frequent.served.range.first));
+        views.clone().filter(holds).any(|sums| !sums.contains(frequent))
+    };
+    let frequent = views.clone().flatten().filter(|sum| is_frequent(sum));
+    frequent.filter(is_disputed).map(|frequent| frequent.served.range.first).collect()
 }
 
 fn compare_ranges(what: What, reported: &BTreeMap<Served, Votes>, comparison: &mut Comparison) {

@@ -11,6 +11,8 @@ mod formulas;
 mod hints;
 mod inferred;
 mod modifiers;
+mod partitioned;
+mod partitioning;
 mod parts;
 mod paths;
 mod patterns;
@@ -38,6 +40,7 @@ use block::Block;
 use exists::{Outer, Preamble};
 use foldhash::HashMap;
 use oxrdf::{NamedNode, Variable};
+use partitioned::Sending;
 use preceding::Preceding;
 use std::fmt::{self, Display, Write};
 
@@ -57,6 +60,8 @@ pub struct Compiled {
     pub columns: Vec<Var>,
     /// The name of each variable; empty for those that the compiler has made.
     pub names: Vec<String>,
+    /// The predicates of a fragment's incoming patterns; none for a variable.
+    pub incoming: Vec<Option<TermId>>,
     probes: Vec<Probe>,
     /// The memory of the plan.
     _held: Option<Held>,
@@ -126,6 +131,9 @@ struct Compiler<'a> {
     observers: HashMap<usize, Bits>,
     /// All triple patterns so far, for their statistics.
     triples: Vec<Estimated>,
+    /// See [`Compiled::incoming`].
+    incoming: Vec<Option<TermId>>,
+    sending: Sending,
     /// The filters so far that a text index may serve.
     probes: Vec<Probe>,
     candidates: &'a Candidates,
@@ -155,6 +163,8 @@ impl<'a> Compiler<'a> {
             preceding: Preceding::default(),
             observers: HashMap::default(),
             triples: Vec::new(),
+            incoming: Vec::new(),
+            sending: Sending::IfPartitioned,
             probes: Vec::new(),
             candidates: &[],
             now: None,
@@ -206,11 +216,22 @@ impl<'a> Compiler<'a> {
             match top {
                 Node::Modified { input, modifier: Modifier::Slice { .. }, .. } => top = input,
                 Node::Modified { .. } => break,
-                Node::Join(join) => break join.releases = self.cx.site != Site::Fragment,
+                Node::Join(join) => break join.releases = self.cx.site != Site::Fragment && self.cx.centre.is_none(),
             }
         }
         self.settle()?;
-        Ok((Compiled { root, shape, columns, names: self.names, probes: self.probes, _held: None }, self.triples))
+        Ok((
+            Compiled {
+                root,
+                shape,
+                columns,
+                names: self.names,
+                incoming: self.incoming,
+                probes: self.probes,
+                _held: None,
+            },
+            self.triples,
+        ))
     }
 
     /// The rows of DESCRIBE. The resources that it names are described whatever its pattern finds.

@@ -2,6 +2,7 @@
 
 use super::block::Block;
 use super::exists::Outer;
+use super::partitioned::Sending;
 use super::{Compiler, is_ordered};
 use crate::QueryError;
 use crate::Result;
@@ -44,8 +45,12 @@ impl Compiler<'_> {
             && let Pattern::OrderBy(inner, keys) = &**inner
             && are_selected(keys, variables)
         {
-            let block = self.project(variables, |this| this.pattern(inner))?;
-            let block = self.without_duplicates(block)?;
+            let block = if self.survey(pattern).is_some() {
+                self.pattern(&Pattern::Distinct(Pattern::Project(inner.clone(), variables.clone()).into()))?
+            } else {
+                let block = self.project(variables, |this| this.pattern(inner))?;
+                self.without_duplicates(block)?
+            };
             return self.sort(block, keys);
         }
         self.pattern(pattern).and_then(|block| self.without_duplicates(block))
@@ -71,7 +76,12 @@ impl Compiler<'_> {
     }
 
     pub(super) fn slice(&mut self, inner: &Pattern, skip: usize, take: usize) -> Result<Block> {
-        let block = self.pattern_by_itself(inner)?;
+        let ends_early = self.survey(inner).is_some_and(|survey| !survey.has_groups && !survey.has_order);
+        let block = if ends_early {
+            self.sending(Sending::Nothing, |this| this.pattern_by_itself(inner))?
+        } else {
+            self.pattern_by_itself(inner)?
+        };
         Ok(self.sealed(block, &Bits::default(), |this, input| {
             let mut input = this.repeatable(input);
             this.limit_services(&mut input, skip.saturating_add(take));
@@ -79,11 +89,11 @@ impl Compiler<'_> {
                 && let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input
             {
                 sort.limit = skip.saturating_add(take);
-                if let Node::Join(join) = &mut **input
-                    && sort.limit <= this.cx.full_rows()
-                    && !this.cx.options.repeatable
-                {
-                    join.set_consumer(Consumer::Top(sort.clone()));
+                match &mut **input {
+                    _ if sort.limit > this.cx.full_rows() || this.cx.options.repeatable => {}
+                    Node::Join(join) => join.set_consumer(Consumer::Top(sort.clone())),
+                    Node::Modified { modifier: Modifier::Partitioned(select), .. } => select.set_top(sort),
+                    Node::Modified { .. } => {}
                 }
             }
             if let Node::Join(join) = &mut input {

@@ -24,6 +24,9 @@ const PASSING_STEPS: usize = 20;
 
 impl Compiler<'_> {
     pub(super) fn pattern(&mut self, pattern: &Pattern) -> Result<Block> {
+        if let Some(block) = self.partitioned(pattern)? {
+            return Ok(block);
+        }
         let block = match pattern {
             Pattern::Triples(triples) => self.triples(triples),
             Pattern::Path(way) => self.inferred_path([&way.subject, &way.object], &way.path),
@@ -152,14 +155,23 @@ impl Compiler<'_> {
         let graphs = self.current_graphs()?;
         self.triples.push(Estimated::new(slots, &graphs));
         let has_reserved_name = name.is_some_and(|name| is_alias(&name) || RESERVED.is_system(&name));
+        let is_incoming = self.is_centre(slots[2]) && !self.is_centre(slots[0]);
+        if is_incoming {
+            self.incoming.push(slots[1].term_id(&self.cx.ids)?);
+        }
         Ok(Triple {
             number: self.triples.len() - 1,
             slots,
             graph: self.graph,
             graphs,
             has_reserved_name,
+            is_incoming,
             objects: None,
         })
+    }
+
+    fn is_centre(&self, slot: Slot) -> bool {
+        self.cx.centre.as_ref().zip(slot.var()).is_some_and(|(centre, var)| self.names[var] == centre.name)
     }
 
     /// The graphs that a pattern reads here.

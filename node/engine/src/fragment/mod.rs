@@ -1,30 +1,34 @@
 //! Plan fragments: the parts of a query that run inside the views of several partitions. On the wire, a fragment is a `Piece`.
 //!
-//! All facts of a subject are in one partition, and so are all facts of an object. So a [star] of patterns around one of them is joined
-//! there, with its UNION, OPTIONAL, EXISTS and MINUS. Filters, limits and [semi-join filters](bloom) drop rows before they are sent, and
-//! aggregates are [computed in parts](reduce).
+//! A node's outgoing and incoming facts are in one partition. So rows that are made of one node's facts are partitioned by
+//! that node, their *centre*. Two kinds of fragments follow from that:
 //!
-//! A view holds the texts of only some terms. It sends the rows that need others as *undecided*, and the api node evaluates the
-//! expressions for these.
+//! - A [star] is some steps of a join: patterns around a centre, with UNION, OPTIONAL, EXISTS and MINUS. Filters, limits
+//!   and [semi-join filters](crate::bloom) drop rows before they are sent, and aggregates are [computed in parts](reduce).
+//! - A [partitioned] SELECT has groups or DISTINCT whose keys include the centre. Each view finishes its own.
 //!
-//! A fragment has no state on a view. A large one is asked for in *id ranges* of its subjects, each of which is hedged and
-//! retried like a look-up, whatever the partitions are by then.
+//! A view has the texts of its centres and of their literals, and lacks most others. A star sends the rows that need those
+//! as *undecided*, and the api node evaluates the expressions for these. A view also lacks the incoming facts of frequent
+//! objects. It names these centres, and the api node finds their rows.
+//!
+//! A fragment has no state on a view. A large star is asked for in [id ranges](ranges) of its centres. Each request is
+//! hedged and retried like a look-up, whatever the partitions are by then, and its replies wait in a [spool] until all are there.
 
-mod bloom;
+mod arms;
+mod consumer;
+mod encode;
+mod partitioned;
+mod ranges;
 mod reduce;
 mod request;
 mod run;
 mod sparql;
+mod spool;
 mod star;
 
-pub use run::execute_fragment;
-pub use sparql::{Printer, filter_text};
+pub use partitioned::Partitioned;
+pub use ranges::{ALL_ID_PREFIXES, centres_of, id_prefix};
+pub use run::{Centre, execute_fragment};
+pub use sparql::{Printer, filter_text, name};
+pub use spool::{Spool, Spooled};
 pub use star::Star;
-
-/// The id range of all IRIs and blank nodes.
-pub const ALL_ID_PREFIXES: std::ops::Range<u64> = 1 << 56..3 << 56;
-
-/// The first eight bytes of an id, by which it belongs to an id range.
-pub fn id_prefix(subject: &beam_wire::TermId) -> u64 {
-    u64::from_be_bytes(*subject.0.first_chunk().expect("an id has 17 bytes"))
-}

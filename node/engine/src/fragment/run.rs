@@ -1,90 +1,136 @@
 //! Runs a fragment on the data of a view.
 
-use super::bloom;
+use super::encode::encode;
+use super::partitioned::send_select;
 use super::reduce::reduce;
-use crate::Result;
 use crate::batch::{Batch, KEY, Rows, UNDECIDED, Var, WEIGHT, coalesce};
 use crate::bits::Bits;
-use crate::compile::compile;
+use crate::compile::{Compiled, compile};
 use crate::context::{Context, Cx, Options};
 use crate::data::Data;
 use crate::dataset::Dataset;
-use crate::ids::{Id, UNBOUND};
+use crate::ids::Id;
 use crate::plan::{Aggregation, Modifier, Node};
+use crate::rewrite::Optimization;
 use crate::site::Site;
 use crate::table::KeySet;
 use crate::{QueryError, Text};
-use async_fn_stream::try_fn_stream;
-use beam_wire::env::Size;
-use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
-use beam_wire::message::query::{Piece, PieceRows};
+use crate::{Result, bloom};
+use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_wire::message::fragment::FragmentRows;
+use beam_wire::message::query::Piece;
+use beam_wire::message::request::{FragmentReply, FragmentRequest};
 use beam_wire::{CallError, Code, TermId};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 
-/// If only one in so many of the first cells is a repetition, most terms of a full batch are different.
-const REPEATED_ONE_IN: usize = 64;
+/// The centre of a fragment with incoming patterns.
+pub struct Centre {
+    /// The name of its variable.
+    pub name: String,
+    /// The frequent objects for which the view lacks facts of these patterns, ascending.
+    pub left_out: Vec<Id>,
+}
 
-/// Runs a fragment. `data` has only the subjects of its id range and partition.
+impl Centre {
+    pub fn without_left_out(&self, batch: Batch, var: Var) -> Batch {
+        let centres = batch.column(var).into_owned();
+        batch.filter(|row| self.left_out.binary_search(&centres[row]).is_err())
+    }
+}
+
+/// Runs a fragment. `data` has only the centres of its id range and partition.
 pub fn execute_fragment<'a>(
-    fragment: &'a Piece,
-    wanted: &'a FragmentOptions,
+    request: &'a FragmentRequest,
     data: &'a dyn Data,
-    options: Options,
-) -> BoxStream<'a, Result<FragmentRows>> {
+    mut options: Options,
+) -> BoxStream<'a, Result<FragmentReply>> {
     Box::pin(try_fn_stream(move |out| async move {
-        let query = Text::new(&fragment.sparql).fragment(&options.limits, &options.env).await?;
-        let mut cx = Context::new(data, options, Dataset::of_fragment(fragment));
-        cx.site = Site::Fragment;
-        cx.is_confined_fragment = fragment.sparql.ends_with(crate::statistics::CONFINED);
+        let piece = &request.fragment;
+        let query = Text::new(&piece.sparql).fragment(&options.limits, &options.env).await?;
+        // A text index is partitioned by its literals.
+        options.disabled.push(Optimization::TextFilters);
+        let mut cx = Context::new(data, options, Dataset::of_fragment(piece));
+        cx.site = if request.options.is_select { Site::View } else { Site::Fragment };
+        cx.is_confined_fragment = piece.sparql.ends_with(crate::statistics::CONFINED);
+        cx.centre = request.options.centre.clone().map(|name| Centre { name, left_out: Vec::new() });
         let compiled = compile(&mut cx, &query.algebra).await?;
-        cx.reads_all = wanted.limit.is_none();
-        let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
-        let returned: Vec<Var> = fragment.returned.iter().map(var).collect::<Result<_>>()?;
-        let mut bindings = Batch::of(fragment.numbers.len());
-        let width = fragment.given.len();
-        if fragment.keys.len() != bindings.len * width * size_of::<TermId>() {
+        cx.reads_all = request.wanted.limit.is_none();
+
+        if let Some(centre) = &mut cx.centre {
+            let left_out = left_out(data, &compiled, piece, &centre.name);
+            centre.left_out = cx.ids.number(left_out.iter().copied())?;
+            centre.left_out.sort_unstable();
+            if !left_out.is_empty() {
+                out.emit(FragmentReply::LeftOut(left_out)).await;
+            }
+        }
+        if request.options.is_select {
+            return send_select(&cx, &compiled, &out).await;
+        }
+        send_star(&cx, &compiled, request, &out).await
+    }))
+}
+
+pub type Out = TryStreamEmitter<FragmentReply, QueryError>;
+
+/// The frequent objects that the incoming patterns could meet.
+fn left_out(data: &dyn Data, compiled: &Compiled, piece: &Piece, centre: &str) -> Vec<TermId> {
+    let is_read = |predicate| compiled.incoming.iter().any(|read| read.is_none_or(|read| read == predicate));
+    let pairs = data.frequent_objects().into_iter().filter(|[_, predicate]| is_read(*predicate));
+    let mut objects = Vec::from_iter(pairs.map(|[object, _]| object));
+    objects.dedup();
+    // The keys of other objects may have gone to a replica.
+    if let Some(column) = piece.given.iter().position(|name| name == centre) {
+        objects.retain(|object| key_column(piece, column).any(|key| key == *object));
+    }
+    objects
+}
+
+fn key_column(piece: &Piece, column: usize) -> impl Iterator<Item = TermId> {
+    piece.keys.as_chunks().0.iter().skip(column).step_by(piece.given.len()).copied().map(TermId)
+}
+
+async fn send_star(cx: Cx<'_>, compiled: &Compiled, request: &FragmentRequest, out: &Out) -> Result<()> {
+    let output = Output::of(compiled, request)?;
+    let mut rows = output.rows(cx, &compiled.root, bindings(cx, compiled, &request.fragment)?);
+    let mut missing = request.wanted.limit.map_or(usize::MAX, |limit| limit as usize);
+    while missing > 0
+        && let Some(batch) = rows.try_next().await?
+    {
+        let [mut decided, undecided] = batch.by_decision();
+        if decided.len > missing {
+            decided = decided.slice(0..missing);
+        }
+        missing -= decided.len;
+
+        for (batch, are_undecided) in [(decided, false), (undecided, true)] {
+            if batch.len > 0 {
+                let rows = encode(cx, &batch, &output.columns(are_undecided))?;
+                out.emit(FragmentReply::Rows(FragmentRows { rows, are_undecided })).await;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The keys of a request, with their numbers.
+fn bindings(cx: Cx<'_>, compiled: &Compiled, piece: &Piece) -> Result<Batch> {
+    let mut bindings = Batch::of(piece.numbers.len());
+    if piece.keys.len() != bindings.len * piece.given.len() * size_of::<TermId>() {
+        return Err(invalid());
+    }
+    for (column, name) in piece.given.iter().enumerate() {
+        let var = var_of(compiled, name)?;
+        if bindings.get(var).is_some() {
             return Err(invalid());
         }
-        for (i, name) in fragment.given.iter().enumerate() {
-            let terms = fragment.keys.as_chunks().0.iter().skip(i).step_by(width).copied().map(TermId);
-            let var = var(name).and_then(|var| if bindings.get(var).is_none() { Ok(var) } else { Err(invalid()) })?;
-            bindings = bindings.with(var, cx.ids.number(terms)?);
-        }
-        if width > 0 {
-            bindings = bindings.with(KEY, fragment.numbers.clone());
-        }
-        let rechecked: Vec<Var> = wanted.rechecked.iter().map(var).collect::<Result<_>>()?;
-        let filters =
-            wanted.filters.iter().map(|(name, filter)| Ok((var(name)?, &filter[..]))).collect::<Result<_>>()?;
-        let aggregates = match &compiled.root {
-            Node::Modified { modifier: Modifier::Group(group), .. } => {
-                group.aggregates.iter().filter(|aggregation| aggregation.argument.is_some()).collect()
-            }
-            _ => Vec::new(),
-        };
-        let output = Output { returned, rechecked, filters, aggregates, is_counted: fragment.counted };
-        let mut rows = output.rows(&cx, &compiled.root, bindings);
-        let mut missing = wanted.limit.map_or(usize::MAX, |limit| limit as usize);
-        while missing > 0
-            && let Some(batch) = rows.try_next().await?
-        {
-            let [mut decided, undecided] = batch.by_decision();
-            if decided.len > missing {
-                decided = decided.slice(0..missing);
-            }
-            missing -= decided.len;
-            for (batch, are_undecided) in [(decided, false), (undecided, true)] {
-                if batch.len > 0 {
-                    out.emit(FragmentRows {
-                        rows: encode(&cx, &batch, &output.columns(are_undecided))?,
-                        are_undecided,
-                    })
-                    .await;
-                }
-            }
-        }
-        Ok(())
-    }))
+        bindings = bindings.with(var, cx.ids.number(key_column(piece, column))?);
+    }
+    Ok(if piece.given.is_empty() { bindings } else { bindings.with(KEY, piece.numbers.clone()) })
+}
+
+fn var_of(compiled: &Compiled, name: &str) -> Result<Var> {
+    compiled.names.iter().position(|own| own == name).ok_or_else(invalid)
 }
 
 /// What is sent of the rows of a fragment.
@@ -97,6 +143,22 @@ struct Output<'a> {
 }
 
 impl<'a> Output<'a> {
+    fn of(compiled: &'a Compiled, request: &'a FragmentRequest) -> Result<Output<'a>> {
+        let vars = |names: &[String]| names.iter().map(|name| var_of(compiled, name)).collect::<Result<Vec<Var>>>();
+        let filters = request.wanted.filters.iter().map(|(name, filter)| Ok((var_of(compiled, name)?, &filter[..])));
+        let aggregates = match &compiled.root {
+            Node::Modified { modifier: Modifier::Group(group), .. } => &group.aggregates[..],
+            _ => &[],
+        };
+        Ok(Output {
+            returned: vars(&request.fragment.returned)?,
+            rechecked: vars(&request.wanted.rechecked)?,
+            filters: filters.collect::<Result<_>>()?,
+            aggregates: aggregates.iter().filter(|aggregation| aggregation.argument.is_some()).collect(),
+            is_counted: request.fragment.counted,
+        })
+    }
+
     fn rows(&'a self, cx: Cx<'a>, root: &'a Node, bindings: Batch) -> Rows<'a> {
         let decided: Bits = self.returned.iter().copied().chain([KEY]).collect();
         let undecided: Bits = self.columns(true).into_iter().chain([KEY, UNDECIDED]).collect();
@@ -148,51 +210,7 @@ fn invalid() -> QueryError {
 fn without_filtered(cx: Cx<'_>, mut batch: Batch, filters: &[(Var, &[u8])]) -> Result<Batch> {
     for (var, filter) in filters {
         let terms = cx.ids.term_ids(&batch.column(*var))?;
-        batch = batch.filter(|row| bloom::may_contain(filter, &terms[row]));
+        batch = batch.filter(|row| bloom::may_contain(filter, bloom::hash(&terms[row])));
     }
     Ok(batch)
-}
-
-fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
-    let (mut ids, mut columns) = (Vec::new(), Vec::new());
-    for var in returned {
-        let column = batch.column(*var);
-        let (positions, listed) = dictionary(cx, &column);
-        let first = ids.len() as u32;
-        ids.extend(cx.ids.term_ids(&listed)?.into_iter().map(|term| term.0));
-        columns.push(
-            positions
-                .into_iter()
-                .zip(column.iter())
-                .map(|(position, id)| if *id == UNBOUND { u32::MAX } else { first + position })
-                .collect(),
-        );
-    }
-    let keys = batch.get(KEY).map_or_else(|| vec![0; batch.len], <[_]>::to_vec);
-    Ok(PieceRows {
-        ids: ids.into_flattened().into(),
-        keys,
-        columns,
-        counts: batch.get(WEIGHT).unwrap_or_default().to_vec(),
-    })
-}
-
-/// The position of each cell of a column in a list of its terms, and that list. If its first terms rarely come again, only equal
-/// neighbours share a position.
-fn dictionary(cx: Cx<'_>, column: &[Id]) -> (Vec<u32>, Vec<Id>) {
-    let mut listed = column.to_vec();
-    listed.dedup();
-    let numbered =
-        |ids: &[Id]| KeySet::new(&Bits::from_iter([KEY])).insert(&Batch::of(ids.len()).with(KEY, ids.to_vec()));
-    let probed = cx.sizes().limit(Size::ProbedCells, listed.len());
-    if listed.len() > probed && numbered(&listed[..probed]).1.len() + probed / REPEATED_ONE_IN >= probed {
-        let steps = std::iter::once(0).chain(column.windows(2).map(|pair| u32::from(pair[0] != pair[1])));
-        let positions = steps.scan(0, |position, step| {
-            *position += step;
-            Some(*position)
-        });
-        return (positions.collect(), listed);
-    }
-    let (positions, firsts) = numbered(column);
-    (positions, firsts.iter().map(|row| column[*row as usize]).collect())
 }

@@ -50,8 +50,7 @@ impl Printer<'_> {
         match slot {
             Slot::Var(var) => Ok(self.var(var)),
             Slot::Constant(id) => {
-                let mut encoded =
-                    self.ids.with_encoded(|own| own.get(&id).map(|term| term.to_vec())).unwrap_or_default();
+                let mut encoded = self.ids.kept(id)?.unwrap_or_default();
                 self.ids.term_id(id)?.encode_inline(&mut encoded);
                 Ok(decode(&encoded)?.to_string())
             }
@@ -73,6 +72,12 @@ impl Printer<'_> {
 /// The name of a variable in a fragment.
 pub fn name(var: Var) -> String {
     format!("v{var}")
+}
+
+/// ORDER BY and LIMIT, after a space.
+pub fn top_text(keys: &[(Var, bool)], limit: usize) -> String {
+    let key = |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
+    format!(" ORDER BY {}LIMIT {limit}", keys.iter().map(key).collect::<String>())
 }
 
 /// A group within a fragment.
@@ -136,9 +141,7 @@ impl FragmentText {
     }
 
     pub fn set_top(&mut self, sort: &Sort) {
-        let key =
-            |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
-        self.top = format!(" ORDER BY {}LIMIT {}", sort.keys.iter().map(key).collect::<String>(), sort.limit);
+        self.top = top_text(&sort.keys, sort.limit);
     }
 
     pub fn is_single_pattern(&self) -> bool {

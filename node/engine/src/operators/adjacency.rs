@@ -1,8 +1,9 @@
 //! Index nested loop join on adjacency lists: the facts of one predicate in compressed sparse rows, as in graph databases.
 //!
 //! For `?a :knows ?b` with ?a bound, the id of ?a leads to the list of its ?b without reading a page. It is chosen in a view, for a constant
-//! predicate outside of `GRAPH ?g`, once there were enough keys. The view decodes the lists from its oldest segment and caches them for all queries;
-//! they count against the memory of each query that uses them. Keys that have changed since that segment are read in another way.
+//! predicate outside of `GRAPH ?g`, once there were enough keys. The view caches the lists for all queries, and they
+//! count against the memory of each query that uses them. Recent triples come beside them, and keys that have lost facts
+//! are read in another way.
 //!
 //! If the lists of all keys are too large, a *predicate scan* makes those of one batch: a semi-join of the predicate's rows with a bitmap of
 //! the keys. A row costs about a hundredth of a key that is found in its page, so that pays for the large batches that a join
@@ -22,8 +23,8 @@ use futures::TryStreamExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The memory of a changed key: its term id, its id, their place in a hash table, and its marks.
-const CHANGED_KEY_BYTES: usize = 96;
+/// The memory of a changed key or an added triple, with its marks.
+const CHANGED_KEY_BYTES: usize = 48;
 /// A step of a predicate scan counts as the work of so many rows.
 const SCAN_STEP_ROWS: usize = 8192;
 
@@ -86,15 +87,17 @@ impl Index {
     }
 
     /// None if the query cannot spare the memory.
-    fn hold(cx: Cx<'_>, facts: Indexed, from: usize) -> Result<Option<Arc<Index>>> {
-        let bytes = facts.adjacency.bytes() + CHANGED_KEY_BYTES * facts.changed.len();
+    fn hold(cx: Cx<'_>, mut facts: Indexed, from: usize) -> Result<Option<Arc<Index>>> {
+        let bytes = facts.adjacency.bytes() + CHANGED_KEY_BYTES * (facts.changed.len() + facts.added.len());
         if !cx.memory.can_spare(bytes) {
             return Ok(None);
         }
         let mut held = cx.memory.hold("its indexes");
         held.resize(bytes)?;
-        let changed = ChangedKeys::new(cx.ids.number(facts.changed.iter().copied())?);
-        Ok(Some(Arc::new(Index { facts, from, changed, _held: held })))
+        facts.added.sort_unstable();
+        let added = ChangedKeys::new(facts.added.iter().map(|[key, _]| *key).collect());
+        let changed = ChangedKeys::new(facts.changed.clone());
+        Ok(Some(Arc::new(Index { facts, from, changed, added, _held: held })))
     }
 
     /// Takes out the rows whose keys have changed since the lists were written.
@@ -110,18 +113,56 @@ impl Index {
         changed
     }
 
+    /// All keys that may have facts, if the keys are the centres.
+    pub fn keys(&self) -> Vec<Id> {
+        let Indexed { adjacency, added, changed, centres } = &self.facts;
+        let mut keys = adjacency.keys.ids();
+        keys.extend(added.iter().map(|[key, _]| key).chain(changed));
+        keys.sort();
+        keys.dedup();
+        keys.retain(|key| centres.as_ref().is_none_or(|centres| centres.contains(*key)));
+        keys
+    }
+
+    /// Joins a batch with the added triples.
+    fn join_added<'b>(
+        &'b self,
+        cx: Cx<'_>,
+        triple: &Triple,
+        batch: &'b Batch,
+    ) -> impl Iterator<Item = Batch> + use<'b> {
+        let added = &self.facts.added;
+        let keys = if added.is_empty() { Vec::new() } else { triple.slots[self.from].column(batch) };
+        let with_added = (0u32..).zip(keys).filter(|(_, key)| self.added.contains(*key));
+        let mut matches = with_added.flat_map(move |(row, key)| {
+            let first = added.partition_point(|[own, _]| *own < key);
+            added[first..].iter().take_while(move |[own, _]| *own == key).map(move |[_, value]| (row, *value))
+        });
+
+        let other = triple.slots[2 - self.from];
+        let rows_max = cx.full_rows();
+        std::iter::from_fn(move || {
+            let (rows, values): (Vec<u32>, Vec<Id>) = matches.by_ref().take(rows_max).unzip();
+            (!rows.is_empty()).then(|| Slot::bind_all(batch.gather(&rows), [(other, values)]))
+        })
+    }
+
     pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, triple: &'a Triple, batch: Batch, needed: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            let Indexed { adjacency, subjects, .. } = &self.facts;
+            let Indexed { adjacency, centres, .. } = &self.facts;
             let other = triple.slots[2 - self.from];
             let finish = |mut joined: Batch| {
-                if let Some(wanted) = subjects {
-                    let subjects = triple.slots[0].column(&joined);
-                    joined = joined.filter(|row| wanted.contains(&subjects[row]));
+                if let Some(wanted) = centres {
+                    let centres = triple.centre().column(&joined);
+                    joined = joined.filter(|row| wanted.contains(centres[row]));
                 }
                 cx.facts.fetch_add(joined.len as u64, Relaxed);
                 joined.keep(&needed)
             };
+            for added in self.join_added(cx, triple, &batch) {
+                out.emit(finish(added)).await;
+            }
+
             let numbers = adjacency.keys.find(&triple.slots[self.from].column(&batch));
             let Some(var) = other.var().filter(|var| batch.get(*var).is_none()) else {
                 let wanted = other.column(&batch);
@@ -132,15 +173,15 @@ impl Index {
             if adjacency.lists.are_single() {
                 let mut joined =
                     if numbers.contains(&ABSENT) { batch.filter(|row| numbers[row] != ABSENT) } else { batch };
-                if needed.contains(var) || subjects.is_some() {
+                if needed.contains(var) || centres.is_some() {
                     joined =
                         joined.with(var, adjacency.lists.firsts(numbers.into_iter().filter(|list| *list != ABSENT)));
                 }
                 out.emit(finish(joined)).await;
                 return Ok(());
             }
-            // The values are not needed, also not to leave out the subjects of other id ranges.
-            if cx.weighs(&needed) && !needed.contains(var) && (self.from == 0 || subjects.is_none()) {
+            // The values are not needed, also not to leave out the centres of other id ranges.
+            if cx.weighs(&needed) && !needed.contains(var) && (other != triple.centre() || centres.is_none()) {
                 for weighted in
                     batch.times(numbers.iter().map(|list| adjacency.lists.get(*list).len() as u32).collect())
                 {
@@ -160,5 +201,5 @@ impl Index {
 fn property(triple: &Triple, from: usize) -> Property<'_> {
     let (graphs, predicate) = triple.property().expect("only such patterns have their keys counted");
     let object = if let Slot::Constant(object) = triple.slots[2] { Some(object) } else { None };
-    Property { predicate, graphs, inverse: from == 2, object }
+    Property { predicate, graphs, inverse: from == 2, by_object: triple.is_incoming, object }
 }

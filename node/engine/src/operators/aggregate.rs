@@ -3,19 +3,21 @@
 //! Sums and extremes are [values](crate::values) in a column. What these cannot take, such as a long text or a number of a hundred
 //! digits, goes to an accumulator of `beam-functions` for its group. In the end, the value joins that accumulator, if there is one.
 
+use super::distinct::first_rows;
 use crate::Result;
 use crate::batch::{Batch, KEY};
-use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::{Id, UNBOUND};
 use crate::meter::Meter;
 use crate::plan::{Aggregation, Function};
 use crate::rewrite::Optimization;
+use crate::spill::Overflow;
 use crate::table::KeySet;
 use crate::terms::Slices;
 use crate::values::Scalar;
 use beam_functions::{Accumulator, Aggregate, Cell, Operator};
 use beam_wire::TermId;
+use futures::TryStreamExt;
 use oxrdf::{Literal, Term};
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -28,7 +30,9 @@ const ELEMENT_STEPS: usize = 100;
 /// Each column has a cell for each group, if the function needs it.
 pub struct State<'a> {
     pub aggregation: &'a Aggregation,
+    /// For DISTINCT: the values so far, each with the number of its group as [`KEY`], and those that did not fit.
     seen: Option<KeySet>,
+    overflow: Overflow,
     counts: Vec<i128>,
     /// The sample, or the term of the extreme value.
     ids: Vec<Id>,
@@ -39,10 +43,19 @@ pub struct State<'a> {
 }
 
 impl<'a> State<'a> {
-    pub fn new(aggregation: &'a Aggregation, keys: &Bits) -> State<'a> {
+    pub fn new(aggregation: &'a Aggregation) -> State<'a> {
         let (counts, ids, values, accumulators) = Default::default();
-        let seen = aggregation.distinct.as_ref().map(|vars| KeySet::new(&(vars | keys)));
-        State { aggregation, seen, counts, ids, values, accumulators, accumulator_bytes: 0 }
+        let seen = aggregation.distinct.as_ref().map(|vars| KeySet::new(&vars.with(KEY)));
+        State {
+            aggregation,
+            seen,
+            overflow: Overflow::default(),
+            counts,
+            ids,
+            values,
+            accumulators,
+            accumulator_bytes: 0,
+        }
     }
 
     pub fn grow(&mut self, groups: usize) {
@@ -70,9 +83,27 @@ impl<'a> State<'a> {
     pub async fn add(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
         debug_assert_eq!(groups.len(), batch.len);
         let Some(seen) = &mut self.seen else { return self.add_all(cx, batch, groups).await };
-        let (_, new) = seen.insert(batch);
-        let groups = Vec::from_iter(new.iter().map(|row| groups[*row as usize]));
-        self.add_all(cx, &batch.gather_only(&new, &self.aggregation.reads()), &groups).await
+        let vars = self.aggregation.reads();
+        let mut values = batch.clone().keep(&vars).with(KEY, groups.to_vec());
+        // GROUP_CONCAT keeps the order of its input, and holds far more than these ids anyway.
+        if !matches!(self.aggregation.function, Function::Other(Aggregate::GroupConcat(_))) {
+            values = self.overflow.divert(cx, values, seen, &vars.with(KEY), seen.bytes())?;
+        }
+        let new = seen.unseen(&values);
+        self.add_all(cx, &new, &new.column(KEY)).await
+    }
+
+    /// After the last row, adds the distinct values that are in files.
+    pub async fn add_overflow(&mut self, cx: Cx<'_>) -> Result<()> {
+        self.seen = None;
+        let vars = self.aggregation.reads().with(KEY);
+        for part in Vec::from_iter(std::mem::take(&mut self.overflow).read()) {
+            let mut values = first_rows(cx, part, vars.clone(), vars.clone());
+            while let Some(new) = values.try_next().await? {
+                self.add_all(cx, &new, &new.column(KEY)).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn add_all(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {

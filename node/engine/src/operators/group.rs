@@ -1,8 +1,8 @@
-//! GROUP BY and DISTINCT: hybrid hash aggregation, the only algorithm for both.
+//! GROUP BY: hybrid hash aggregation.
 //!
 //! For `SELECT ?city (COUNT(*) AS ?n) … GROUP BY ?city`, a hash table numbers the cities, and each row adds its weight to the count with
-//! that number. It holds each distinct key, with a [`State`] for each aggregate. DISTINCT returns a row when it first sees it; groups come
-//! after the last row. When a view runs short of memory, the rows of new keys go to [files](Overflow), each of which is then a new input.
+//! that number. It holds each distinct key, with a [`State`] for each aggregate. Groups come
+//! after the last row. When it runs short of memory, the rows of new keys go to [files](Overflow), each of which is then a new input.
 
 use super::aggregate::State;
 use crate::batch::{Batch, Rows};
@@ -13,30 +13,6 @@ use crate::spill::Overflow;
 use crate::table::KeySet;
 use async_fn_stream::try_fn_stream;
 use futures::stream::{self, StreamExt, TryStreamExt};
-
-pub fn distinct<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits, ordered: bool) -> Rows<'a> {
-    Box::pin(try_fn_stream(move |out| async move {
-        let mut inputs = vec![input];
-        while let Some(mut input) = inputs.pop() {
-            let mut seen = KeySet::new(vars);
-            let mut overflow = Overflow::default();
-            let mut held = cx.memory.hold("its distinct rows");
-            while let Some(mut batch) = input.try_next().await? {
-                cx.work(batch.len).await;
-                if !ordered {
-                    batch = overflow.divert(cx, batch, &seen, vars, seen.bytes())?;
-                }
-                let new = seen.unseen(&batch);
-                held.resize(seen.bytes())?;
-                if new.len > 0 {
-                    out.emit(new).await;
-                }
-            }
-            inputs.extend(overflow.read());
-        }
-        Ok(())
-    }))
-}
 
 impl Group {
     /// Without keys, there is one group even if there are no rows: the input bindings.
@@ -49,7 +25,7 @@ impl Group {
                 let mut keys = KeySet::new(&self.keys);
                 let mut groups = Batch::default();
                 let mut overflow = Overflow::default();
-                let mut states: Vec<State<'_>> = self.aggregates.iter().map(|a| State::new(a, &self.keys)).collect();
+                let mut states: Vec<State<'_>> = self.aggregates.iter().map(State::new).collect();
                 let mut held = cx.memory.hold("its groups");
                 let mut bytes = 0;
                 while let Some(batch) = input.try_next().await? {
@@ -70,6 +46,13 @@ impl Group {
                     }
                     held.resize(bytes)?;
                 }
+                for state in &mut states {
+                    bytes -= state.bytes(groups.len);
+                    held.resize(bytes)?;
+                    state.add_overflow(cx).await?;
+                    bytes += state.bytes(groups.len);
+                }
+                held.resize(bytes)?;
                 if self.keys.is_empty() {
                     groups = bindings.clone();
                 }

@@ -5,6 +5,7 @@
 mod adjacency;
 mod aggregate;
 mod construct;
+mod distinct;
 mod equi_join;
 mod gather;
 mod group;
@@ -40,6 +41,9 @@ impl Node {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
         match self {
             Node::Join(join) => parallel::run(cx, join, bindings, needed, |rows| rows),
+            Node::Modified { number, input, modifier: Modifier::Partitioned(select) } => {
+                select.run(cx, *number, input, bindings, needed)
+            }
             // Another batch may ask for the same group, and must get the same sample.
             Node::Modified { number, input, modifier: modifier @ Modifier::Group(group) }
                 if group.depends_on_order && !bindings.is_sole =>
@@ -92,10 +96,11 @@ impl Modifier {
     fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, bindings: &Batch, vars: Bits) -> Rows<'a> {
         match self {
             Modifier::Group(group) => group.run(cx, input, bindings.clone()),
-            Modifier::Distinct { vars, ordered } => group::distinct(cx, input, vars, *ordered),
+            Modifier::Distinct { vars, ordered } => distinct::distinct(cx, input, vars, *ordered),
             Modifier::Sort(sort) if cx.site.lacks_terms() => sort.candidates(cx, input),
             Modifier::Sort(sort) => sort.run(cx, input, vars),
             Modifier::Slice { skip, take } => slice(input, *skip, *take),
+            Modifier::Partitioned(_) => unreachable!("it runs its input by itself"),
             Modifier::Construct { templates, triple } => construct::construct(cx, input, templates, *triple),
             Modifier::Describe { vars, facts } => construct::describe(cx, input, vars, facts),
         }

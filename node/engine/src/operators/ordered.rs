@@ -105,7 +105,9 @@ impl<'a> Scan<'a> {
 
     fn new(cx: Cx<'a>, input: &'a Node, goal: Goal) -> Option<Scan<'a>> {
         let (join, position) = pattern_of(input, goal.var)?;
-        let triple = join.steps[position].triple().filter(|triple| triple.facts(cx) > goal.rows as f64)?;
+        let triple = join.steps[position]
+            .triple()
+            .filter(|triple| !triple.is_incoming && triple.facts(cx) > goal.rows as f64)?;
         if !cx.site.is_local() {
             let is_star = matches!(input, Node::Join(_))
                 && join.steps.iter().filter_map(Step::triple).all(|other| other.slots[0] == triple.slots[0]);

@@ -2,8 +2,11 @@
 //!
 //! For `?x :boss+ :ann`, the search starts at :ann, the cheaper end. Each level is one join of the frontier with `?a :boss ?b`, and drops the
 //! nodes that the same origin has reached in the same state before. It is chosen for `*`, `+` and `?`. It holds the visited pairs
-//! of origin and node for the origins that it walks together, and the origins that it has seen.
+//! of origin and node for the origins that it walks together, and the origins that it has seen. If the pairs do not fit, it walks
+//! fewer origins again, without returning the levels that it has returned before.
 
+use super::distinct::first_rows;
+use crate::QueryError;
 use crate::Result;
 use crate::batch::{Batch, Rows, Var};
 use crate::bits::Bits;
@@ -15,9 +18,17 @@ use crate::plan::{Edge, Path, Slot, Triple};
 use crate::provider::RowProvider;
 use crate::table::{KeySet, Table};
 use crate::tuning::{PAIRS, WALKS_GROWTH};
-use async_fn_stream::try_fn_stream;
+use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+/// Origins are walked together up to one expected pair for so many bytes of the query's memory.
+const MEMORY_PER_PAIR: usize = 512;
+/// The parts into which origins are divided if their pairs do not fit.
+const PARTS: usize = 4;
+/// The pairs of several origins may take this fraction of the query's memory.
+const SHARED_ONE_IN: usize = 4;
 
 impl RowProvider for Path {
     fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
@@ -39,13 +50,11 @@ impl RowProvider for Path {
             // A constant is connected with itself in any case, the value of a variable only if the graph has it.
             let has_constant = self.ends.iter().any(|end| end.var().is_none()) || self.witnesses.meets(&keys.vars());
             let is_checked = self.may_be_empty && given[from] && !has_constant;
-            let mut seen = KeySet::new(&self.carried());
-            let mut held = cx.memory.hold("the nodes at which a path begins");
-            let mut candidates = self.origins(cx, keys, given[from].then_some(from));
+            let candidates = self.origins(cx, keys, given[from].then_some(from));
+            let mut all_origins = first_rows(cx, candidates, self.carried(), self.carried());
+            let pairs_wanted = PAIRS.min(cx.memory.max.div_ceil(MEMORY_PER_PAIR));
             let mut together = WALKS_GROWTH;
-            while let Some(candidates) = candidates.try_next().await? {
-                let origins = seen.unseen(&candidates);
-                held.resize(seen.bytes())?;
+            while let Some(origins) = all_origins.try_next().await? {
                 let mut next = 0;
                 while next < origins.len {
                     let some = origins.slice(next..origins.len.min(next + together));
@@ -63,7 +72,7 @@ impl RowProvider for Path {
                             out.emit(bound).await;
                         }
                     }
-                    together = (walks * PAIRS / found).clamp(1, WALKS_GROWTH * together).min(PAIRS);
+                    together = (walks * pairs_wanted / found).clamp(1, WALKS_GROWTH * together).min(PAIRS);
                 }
             }
             Ok(())
@@ -148,27 +157,24 @@ impl Path {
             let mut edges: Vec<&Edge> = self.edges.iter().collect();
             edges.sort_by_key(|edge| edge.states[from]);
             cx.work(edges.len()).await;
-            let edges = &edges[..];
-            let mut walk =
-                Walk { path: self, from, edges, visited: BTreeMap::new(), frontiers: BTreeMap::new(), bytes: 0 };
-            let mut held = cx.memory.hold("the nodes of a path");
-            let nodes = origins.column(self.origin).into_owned();
-            walk.arrive(cx, &mut held, from, &origins.with(self.node, nodes)).await?;
-            while !walk.frontiers.is_empty() {
-                for (state, frontier) in std::mem::take(&mut walk.frontiers) {
-                    let mut batches = frontier.into_rows(cx);
-                    while let Some(batch) = batches.try_next().await? {
-                        cx.work(batch.len).await;
-                        for edge in leaving(edges, from, state) {
-                            let Some(mut reached) = self.follow(cx, edge, from, &batch) else { continue };
-                            while let Some(reached) = reached.try_next().await? {
-                                walk.arrive(cx, &mut held, edge.states[1 - from], &reached).await?;
-                            }
-                        }
-                        if state == 1 - from {
-                            out.emit(batch).await;
-                        }
-                    }
+
+            // Origins, with the number of their levels that were returned.
+            let mut pending = vec![(origins, 0)];
+            while let Some((origins, returned_levels)) = pending.pop() {
+                let mut walk = Walk {
+                    path: self,
+                    from,
+                    edges: &edges,
+                    origins: &origins,
+                    returned_levels,
+                    visited: BTreeMap::new(),
+                    frontiers: BTreeMap::new(),
+                    bytes: 0,
+                    held: cx.memory.hold("the nodes of a path"),
+                };
+                if walk.run(cx, &out).await?.is_break() {
+                    pending
+                        .extend(origins.chunks(origins.len.div_ceil(PARTS)).map(|some| (some, walk.returned_levels)));
                 }
             }
             Ok(())
@@ -195,16 +201,58 @@ struct Walk<'a> {
     from: usize,
     /// In the order of the states that they leave.
     edges: &'a [&'a Edge],
+    origins: &'a Batch,
+    returned_levels: usize,
     /// The memory of `visited`.
     bytes: usize,
+    held: Held,
     /// For each state, the pairs that have reached it, and those that have not left it yet.
     visited: BTreeMap<usize, KeySet>,
     frontiers: BTreeMap<usize, Batch>,
 }
 
 impl Walk<'_> {
+    /// Returns pairs level by level. Breaks if the origins are too many for the memory.
+    async fn run(&mut self, cx: Cx<'_>, out: &TryStreamEmitter<Batch, QueryError>) -> Result<ControlFlow<()>> {
+        let nodes = self.origins.column(self.path.origin).into_owned();
+        let mut flow = self.arrive(cx, self.from, &self.origins.clone().with(self.path.node, nodes)).await?;
+
+        let mut level = 0;
+        while flow.is_continue() && !self.frontiers.is_empty() {
+            if level == self.returned_levels {
+                let pairs = self.frontiers.get(&(1 - self.from)).cloned().unwrap_or_default();
+                for batch in pairs.chunks(cx.full_rows()) {
+                    out.emit(batch).await;
+                }
+                self.returned_levels += 1;
+            }
+            flow = self.advance(cx).await?;
+            level += 1;
+        }
+        Ok(flow)
+    }
+
+    /// Replaces the frontiers by those of the next level.
+    async fn advance(&mut self, cx: Cx<'_>) -> Result<ControlFlow<()>> {
+        for (state, frontier) in std::mem::take(&mut self.frontiers) {
+            let mut batches = frontier.into_rows(cx);
+            while let Some(batch) = batches.try_next().await? {
+                cx.work(batch.len).await;
+                for edge in leaving(self.edges, self.from, state) {
+                    let Some(mut reached) = self.path.follow(cx, edge, self.from, &batch) else { continue };
+                    while let Some(reached) = reached.try_next().await? {
+                        if self.arrive(cx, edge.states[1 - self.from], &reached).await?.is_break() {
+                            return Ok(ControlFlow::Break(()));
+                        }
+                    }
+                }
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
     /// Adds nodes to a state, and to those that follow without a fact. Only states in which something happens keep them.
-    async fn arrive(&mut self, cx: Cx<'_>, held: &mut Held, state: usize, nodes: &Batch) -> Result<()> {
+    async fn arrive(&mut self, cx: Cx<'_>, state: usize, nodes: &Batch) -> Result<ControlFlow<()>> {
         let mut states = vec![state];
         let mut passed = Bits::from_iter([state]);
         while let Some(state) = states.pop() {
@@ -221,14 +269,17 @@ impl Walk<'_> {
                 let before = visited.bytes();
                 let new = visited.unseen(nodes);
                 self.bytes += visited.bytes() - before;
-                held.resize(2 * self.bytes)?;
+                if self.origins.len > 1 && 2 * self.bytes > cx.memory.max / SHARED_ONE_IN {
+                    return Ok(ControlFlow::Break(()));
+                }
+                self.held.resize(2 * self.bytes)?;
                 if new.len > 0 {
                     self.frontiers.entry(state).or_default().append(new);
                 }
             }
             cx.work(nodes.len / 4 + leaving.len() / 8).await;
         }
-        Ok(())
+        Ok(ControlFlow::Continue(()))
     }
 }
 

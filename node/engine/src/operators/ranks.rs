@@ -12,6 +12,9 @@ use crate::values::order_keys;
 use beam_functions::append_sort_key;
 use std::cmp::Ordering;
 
+/// What the texts of a key count as, in the memory of a query.
+pub const SORTED_TERMS: &str = "the terms to sort";
+
 #[derive(Clone, Copy, PartialEq)]
 pub enum By {
     Ascending,
@@ -54,13 +57,13 @@ async fn by_texts(cx: Cx<'_>, distinct: &Batch, var: Var, by: By, wanted: usize)
     let vars = Bits::from_iter([var]);
     let (mut keys, mut ends) = (Vec::new(), vec![0]);
     let mut slices = Slices::new(distinct, if by == By::TermId { Bits::default() } else { vars });
-    let mut held = cx.memory.hold("the terms to sort");
+    let mut held = cx.memory.hold(SORTED_TERMS);
     while let Some((slice, terms)) = slices.next(cx).await? {
         for id in slice.map(|row| distinct.cell(var, row)) {
             match terms.get(id).and_then(borrow) {
                 _ if id == UNBOUND => {}
                 // The labels of new blank nodes are given out in the order of the result.
-                _ if by == By::TermId && cx.has_new_blank(id) => keys.push(0),
+                _ if by == By::TermId && cx.has_new_blank(id)? => keys.push(0),
                 _ if by == By::TermId => keys.extend(cx.ids.term_id(id)?.0),
                 Some(term) => append_sort_key(term, &mut keys),
                 None => append_sort_key(terms.term(id)?.as_ref(), &mut keys),

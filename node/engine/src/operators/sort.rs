@@ -2,9 +2,9 @@
 //!
 //! Rows are sorted key by key. For `ORDER BY ?age ?name LIMIT 3`, the distinct ages are read and ranked; names are read only for the rows
 //! that are tied on their age and within the limit. It holds the ids of all rows, but with a limit it drops the surplus whenever that has
-//! grown large. When a view runs short of memory, it writes sorted runs to [files](crate::spill), and merges them.
+//! grown large. When it runs short of memory, it writes sorted runs to [files](crate::spill), and merges them.
 
-use super::ranks::{By, ranks};
+use super::ranks::{By, SORTED_TERMS, ranks};
 use crate::Result;
 use crate::batch::{Batch, KEY, Rows, Var};
 use crate::bits::Bits;
@@ -22,12 +22,14 @@ use std::ops::Range;
 const ROW_BYTES: usize = 64;
 /// The batches in which a sorted run is written. Merging holds one or two of each run.
 const RUN_BATCHES: usize = 1024;
+/// Shorter runs could not be merged, because that holds several rows of each.
+const RUN_ROWS_MIN: usize = 64;
 
 impl Sort {
     pub fn run<'a>(&'a self, cx: Cx<'a>, mut input: Rows<'a>, vars: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut rows = Batch::default();
-            let mut runs = Vec::new();
+            let mut runs = Runs { files: Vec::new(), rows_max: usize::MAX };
             let mut held = cx.memory.hold("the rows to sort");
             while let Some(batch) = input.try_next().await? {
                 let batch = batch.keep(&vars);
@@ -38,19 +40,21 @@ impl Sort {
                 }
                 rows.append(batch);
                 if rows.len / 2 > self.limit.max(2 * cx.full_rows()) {
-                    rows = self.sorted(cx, &rows, self.limit).await?;
+                    rows = self.sorted_or_spilled(cx, rows, &mut runs).await?;
                 }
                 let bytes = 2 * rows.bytes() + rows.len * ROW_BYTES;
                 held.resize(bytes)?;
                 if Spilled::is_due(cx, bytes) {
-                    runs.push(self.spill(cx, std::mem::take(&mut rows)).await?);
+                    runs.add(cx, self, std::mem::take(&mut rows)).await?;
                 }
             }
-            let mut sorted = if runs.is_empty() {
-                self.sorted(cx, &rows, self.limit).await?.into_rows(cx)
+            let rows = self.sorted_or_spilled(cx, rows, &mut runs).await?;
+            let mut sorted = if runs.files.is_empty() {
+                rows.into_rows(cx)
             } else {
-                runs.push(self.spill(cx, rows).await?);
-                self.merge(cx, runs)
+                runs.write(cx, rows)?;
+                held.resize(0)?;
+                self.merge(cx, runs.files)
             };
             while let Some(batch) = sorted.try_next().await? {
                 out.emit(batch).await;
@@ -94,11 +98,13 @@ impl Sort {
         Ok(rows.filter(|row| ranks[row] <= last))
     }
 
-    async fn spill<'a>(&self, cx: Cx<'_>, rows: Batch) -> Result<Rows<'a>> {
-        let sorted = self.sorted(cx, &rows, self.limit).await?;
-        let mut file = Spilled::create(cx)?;
-        sorted.chunks((sorted.len / RUN_BATCHES).max(4)).try_for_each(|batch| file.write(cx, &batch))?;
-        Ok(file.read())
+    /// The first rows in order. If their texts are too long for that, they go to the runs, and none is returned.
+    async fn sorted_or_spilled(&self, cx: Cx<'_>, rows: Batch, runs: &mut Runs<'_>) -> Result<Batch> {
+        if let Some(sorted) = runs.try_sort(cx, self, &rows).await? {
+            return Ok(sorted);
+        }
+        runs.add(cx, self, rows).await?;
+        Ok(Batch::default())
     }
 
     /// Sorts the heads of all runs together. That order is final up to the first row that is the last of its head.
@@ -132,7 +138,7 @@ impl Sort {
         }))
     }
 
-    async fn sorted(&self, cx: Cx<'_>, rows: &Batch, limit: usize) -> Result<Batch> {
+    pub async fn sorted(&self, cx: Cx<'_>, rows: &Batch, limit: usize) -> Result<Batch> {
         let mut keys: Vec<(Var, By)> = self.keys.iter().map(direction).collect();
         if cx.options.repeatable || self.keys.is_empty() {
             keys.extend(rows.vars().without(KEY).iter().map(|var| (var, By::TermId)));
@@ -152,6 +158,50 @@ impl Sort {
         }
         order.truncate(limit);
         Ok(rows.gather(&order))
+    }
+}
+
+/// Sorted runs in files.
+struct Runs<'a> {
+    files: Vec<Rows<'a>>,
+    /// The texts of more rows do not fit into memory. Their size is known only once they are read.
+    rows_max: usize,
+}
+
+impl Runs<'_> {
+    /// Adds rows in any order, as one run or as several.
+    async fn add(&mut self, cx: Cx<'_>, sort: &Sort, rows: Batch) -> Result<()> {
+        let mut done = 0;
+        while done < rows.len {
+            let part = rows.slice(done..rows.len.min(done.saturating_add(self.rows_max)));
+            if let Some(sorted) = self.try_sort(cx, sort, &part).await? {
+                self.write(cx, sorted)?;
+                done += part.len;
+            }
+        }
+        Ok(())
+    }
+
+    /// None if fewer rows must be sorted at a time.
+    async fn try_sort(&mut self, cx: Cx<'_>, sort: &Sort, rows: &Batch) -> Result<Option<Batch>> {
+        if rows.len > self.rows_max {
+            return Ok(None);
+        }
+        let can_divide = cx.scratch.is_some() && rows.len > RUN_ROWS_MIN;
+        match sort.sorted(cx, rows, sort.limit).await {
+            Err(error) if can_divide && error == cx.memory.exceeded(SORTED_TERMS) => {
+                self.rows_max = rows.len / 2;
+                Ok(None)
+            }
+            sorted => sorted.map(Some),
+        }
+    }
+
+    fn write(&mut self, cx: Cx<'_>, sorted: Batch) -> Result<()> {
+        let mut file = Spilled::create(cx)?;
+        sorted.chunks((sorted.len / RUN_BATCHES).max(4)).try_for_each(|batch| file.write(&batch))?;
+        self.files.push(file.read());
+        Ok(())
     }
 }
 

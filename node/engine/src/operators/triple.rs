@@ -14,16 +14,16 @@ use crate::context::{Cx, lock};
 use crate::data::{FactPage, Facts, GraphSizes, Read};
 use crate::dataset::Graphs;
 use crate::fragment::Star;
+use crate::ids::{Id, NumberedTerms};
 use crate::kept::{HashTable, Index, Origin, TableKey};
 use crate::plan::{Slot, Triple};
 use crate::release::Scan;
 use crate::table::{KeySet, Table};
 use crate::tuning::{KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT};
 use async_fn_stream::try_fn_stream;
-use beam_wire::TermId;
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
-use foldhash::HashSet;
+use beam_wire::{Fact, TermId};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use std::sync::Arc;
@@ -34,7 +34,16 @@ const ITEM_FACTS_MIN: usize = 256;
 
 impl Triple {
     pub fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
-        self.join_by_choice(cx, batch, needed, true)
+        let left_out = cx.centre.as_ref().filter(|centre| !centre.left_out.is_empty());
+        let Some((centre, var)) = left_out.zip(self.centre().var()) else {
+            return self.join_by_choice(cx, batch, needed, true);
+        };
+        if batch.get(var).is_some() {
+            let kept = centre.without_left_out(batch, var);
+            return if kept.len == 0 { stream::empty().boxed() } else { self.join_by_choice(cx, kept, needed, true) };
+        }
+        let rows = self.join_by_choice(cx, batch, needed.with(var), true);
+        rows.map_ok(move |batch| centre.without_left_out(batch, var).keep(&needed)).boxed()
     }
 
     /// All its rows, as the first step of a query that needs no weights.
@@ -61,7 +70,9 @@ impl Triple {
             let key = TableKey { origin: Origin::Triple(self.number), on, vars };
             let index_key = self.index_key(&bound).filter(|_| may_use_lists);
             let mut prefetched = cx.traversed.join(self, &batch);
-            let table = cx.kept.table_state(&key);
+            // The table of an incoming pattern is made from its lists, so it cannot serve the keys that those leave.
+            let table =
+                if self.is_incoming && !may_use_lists { TableState::Unavailable } else { cx.kept.table_state(&key) };
             let may_send = cx.site.sends_fragments() && prefetched.is_none() && !matches!(table, TableState::Built);
             let (sent, sent_work) = may_send.then(|| self.keys_to_send(cx, &batch, &key.on, true)).unzip();
             let mut situation = Situation {
@@ -142,8 +153,30 @@ impl Triple {
         {
             return Ok((access, weighted_graphs(cx, sizes, graph, vars)));
         }
+        if self.is_incoming
+            && keys.is_unit()
+            && let Some(rows) = self.all_from_lists(cx, &vars)?
+        {
+            return Ok((Access::Adjacency, rows));
+        }
         let (access, scan) = self.scan(cx, access, keys, vars)?;
         Ok((access, scan.into_rows()))
+    }
+
+    /// All rows of an incoming pattern. Its adjacency lists stand in for the order by predicate that the object space lacks.
+    fn all_from_lists<'a>(&'a self, cx: Cx<'a>, vars: &Bits) -> Result<Option<Rows<'a>>> {
+        let Some(object) = self.slots[2].var() else { return Ok(None) };
+        let Some(key) = self.index_key(&Bits::from_iter([object])) else { return Ok(None) };
+        // The scan that they replace would pass all facts.
+        cx.kept.count_keys(key, cx.statistics.all_facts.min(Id::MAX.into()) as usize);
+        let Some(index) = Index::get(cx, self, key)? else { return Ok(None) };
+
+        let objects = index.keys();
+        let batches = Batch::of(objects.len()).with(object, objects).into_rows(cx);
+        let vars = vars.clone();
+        Ok(Some(
+            batches.map_ok(move |batch| self.join_lists(cx, index.clone(), batch, vars.clone())).try_flatten().boxed(),
+        ))
     }
 
     /// Reads the facts of distinct keys: by a fragment if that is chosen and possible, and otherwise from an index.
@@ -154,7 +187,7 @@ impl Triple {
             if cx.reads_one_graph && keys.is_unit() && self.vars().meets(&vars) {
                 return Ok((chosen, self.whole_graph(cx, star, vars)));
             }
-            return Ok((chosen, star.scan(cx, keys, vars)));
+            return Ok((chosen, star.towards_objects(cx, &keys)?.scan(cx, keys, vars)));
         }
         Ok((Access::IndexScan, self.rows_of(cx, pages(cx, self.read(cx, &keys)?), vars)))
     }
@@ -182,7 +215,9 @@ impl Triple {
     pub fn keys_to_send(&self, cx: Cx<'_>, batch: &Batch, on: &Bits, may_read_more: bool) -> (Batch, f64) {
         let keys = |vars: &Bits| {
             let keys = KeySet::new(vars).unseen(batch);
-            let each = if self.slots[0].is_given(vars) { KEY_WITH_SUBJECT } else { KEY_WITHOUT_SUBJECT };
+            let has_owner = self.slots[0].is_given(vars)
+                || cx.sends_centres() && self.slots[2].var().is_some_and(|var| vars.contains(var));
+            let each = if has_owner { KEY_WITH_SUBJECT } else { KEY_WITHOUT_SUBJECT };
             let work = keys.len as f64 * (each + self.fanout(cx, vars));
             (keys, work)
         };
@@ -263,7 +298,14 @@ impl Triple {
             _ => self.graphs.clone(),
         };
 
-        Ok(Read { given, keys, by_object: false, objects: self.objects.clone(), graphs, is_merged: self.is_merged() })
+        Ok(Read {
+            given,
+            keys,
+            by_object: self.is_incoming,
+            objects: self.objects.clone(),
+            graphs,
+            is_merged: self.is_merged(),
+        })
     }
 }
 
@@ -286,8 +328,7 @@ fn weighted_graphs<'a>(cx: Cx<'a>, mut sizes: BoxStream<'a, Result<GraphSizes>>,
 fn pages<'a>(cx: Cx<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
     Box::pin(try_fn_stream(move |out| async move {
         let may_repeat = read.is_merged && !cx.site.is_local();
-        let mut seen = HashSet::default();
-        let mut held = cx.memory.hold("the merged graphs");
+        let mut seen = may_repeat.then(|| NumberedTerms::new(cx.room.clone(), "the merged graphs"));
         let mut pages = cx.data.facts(cx.ids.key_terms(), read);
         while let Some(mut page) = pages.try_next().await? {
             let rows = page.numbered[0].len();
@@ -295,12 +336,25 @@ fn pages<'a>(cx: Cx<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
             cx.facts.fetch_add(page.len() as u64, Relaxed);
             cx.work(page.len().max(ITEM_FACTS_MIN) / 2).await;
 
-            if may_repeat {
-                page.others.retain(|fact| seen.insert([fact.subject, fact.predicate, fact.object]));
-                held.resize(seen.capacity() * size_of::<[TermId; 3]>())?;
+            if let Some(seen) = &mut seen {
+                keep_unseen(&mut page.others, seen)?;
             }
             out.emit(page).await;
         }
         Ok(())
     }))
+}
+
+/// Keeps the first fact of each triple that was not seen before.
+fn keep_unseen(facts: &mut Vec<Fact>, seen: &mut NumberedTerms) -> Result<()> {
+    let triples =
+        Vec::from_iter(facts.iter().map(|fact| TermId::of_triple([fact.subject, fact.predicate, fact.object])));
+    let mut next = seen.len() as u32;
+    let mut numbers = seen.number(&triples)?.into_iter();
+    facts.retain(|_| {
+        let is_new = numbers.next() == Some(next);
+        next += u32::from(is_new);
+        is_new
+    });
+    Ok(())
 }

@@ -14,6 +14,8 @@ mod graph;
 mod noticed;
 mod variables;
 
+pub use variables::in_scope;
+
 pub use algebra::{Rewriter, is_transfer};
 pub use graph::{name_inside_graph, needs_each_graph};
 
@@ -98,5 +100,7 @@ listed! {
         IdleCores,
         /// CONTAINS, STRSTARTS, STRENDS and REGEX add the candidates of a text index, so that the join can look them up.
         TextFilters,
+        /// Groups, DISTINCT and the incoming patterns of a star run in the views, if the rows are partitioned by their variable.
+        Partitioning,
     }
 }

@@ -167,8 +167,9 @@ fn streamed(
     let (query, limits) =
         (parse_query(&format!("{PREFIX}{query}"), None)?, Limits { memory_bytes_max, ..Limits::default() });
     let data = Remote { source, facts_max: limits.facts_max, sizes: env().sizes().clone() };
-    let spill = room.map(|room| (std::env::temp_dir(), beam_disk::budget::Budget::new(room)));
-    let options = Options { spill, ..Options::new(&env(), limits) };
+    let directory = std::env::temp_dir().into();
+    let scratch = room.map(|room| crate::ScratchSpace { directory, budget: beam_disk::budget::Budget::new(room) });
+    let options = Options::new(&env(), Limits { scratch, ..limits });
     let mut all = Vec::new();
     for event in run(execute(&query, &data, options).try_collect::<Vec<_>>())? {
         let Event::Rows(chunk) = event else { continue };

@@ -65,8 +65,21 @@ struct Planner<'a> {
     states: u32,
 }
 
-/// Where a step is entered: 0 for its subject and 1 for its object. And the facts that it is expected to read then.
-type Start = (usize, f64);
+/// Where a step is entered.
+#[derive(Clone, Copy)]
+struct Start {
+    /// 0 for its subject, and 1 for its object.
+    end: usize,
+    /// The facts that it is expected to read then.
+    facts: f64,
+}
+
+/// Whether every row of the join has a match of a step, so that a node without one need not be followed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Need {
+    Required,
+    Optional,
+}
 
 impl<'a> Planner<'a> {
     fn of(cx: Cx<'a>, join: &Join, chosen: usize, pending: &Bits, bound: &Bits, rows: f64) -> Result<Option<Self>> {
@@ -76,12 +89,7 @@ impl<'a> Planner<'a> {
             return Ok(None);
         }
         let first = &join.steps[chosen];
-        // The patterns of one subject are one request as a fragment, and only the finished rows come back.
-        let subject = |step: &Step| step.triple().map(|triple| triple.slots[0]);
-        let mut patterns = pending.iter().map(|i| &join.steps[i]).filter(|step| !step.is_expression());
-        if subject(first).is_some_and(|centre| !centre.is_given(bound))
-            && patterns.all(|step| subject(step) == subject(first))
-        {
+        if is_star_without_keys(join, chosen, pending, bound) {
             return Ok(None);
         }
         let property = match &first.action {
@@ -96,19 +104,19 @@ impl<'a> Planner<'a> {
         let rows = reached.iter().map(|var| (var as u32, rows)).collect();
         let (steps, transitions, constants) = Default::default();
         let mut planner = Planner { cx, graphs: graphs.clone(), steps, transitions, constants, rows, states: u32::MAX };
-        let Some(start) = planner.start(&first.action, &reached, true) else { return Ok(None) };
-        planner.add(first, start, &mut reached, true)?;
-        planner.join(join, pending.without(chosen), &mut reached, true)?;
+        let Some(start) = planner.start(&first.action, &reached) else { return Ok(None) };
+        planner.add(first, start, &mut reached, Need::Required)?;
+        planner.join(join, pending.without(chosen), &mut reached, Need::Required)?;
         Ok(Some(planner).filter(|planner| (2..=TRANSITIONS_MAX).contains(&planner.transitions.len())))
     }
 
-    /// Adds the steps that are connected with what is reached, the smallest first. `is_required`: no row is without their matches.
-    fn join(&mut self, join: &Join, mut pending: Bits, reached: &mut Bits, is_required: bool) -> Result<()> {
+    /// Adds the steps that are connected with what is reached, the smallest first.
+    fn join(&mut self, join: &Join, mut pending: Bits, reached: &mut Bits, need: Need) -> Result<()> {
         while self.transitions.len() < TRANSITIONS_MAX / 2 {
             let connected = || pending.iter().filter(|i| join.steps[*i].mentions.meets(reached));
-            let starts = connected().filter_map(|i| Some((i, self.start(&join.steps[i].action, reached, false)?)));
-            if let Some((i, start)) = starts.min_by(|(_, a), (_, b)| a.1.total_cmp(&b.1)) {
-                self.add(&join.steps[i], start, reached, is_required)?;
+            let starts = connected().filter_map(|i| Some((i, self.start(&join.steps[i].action, reached)?)));
+            if let Some((i, start)) = starts.min_by(|(_, a), (_, b)| a.facts.total_cmp(&b.facts)) {
+                self.add(&join.steps[i], start, reached, need)?;
                 pending = pending.without(i);
                 continue;
             }
@@ -123,7 +131,7 @@ impl<'a> Planner<'a> {
             let before = reached.clone();
             for pattern in patterns {
                 let mut inside = before.clone();
-                self.join(pattern, pattern.all(), &mut inside, false)?;
+                self.join(pattern, pattern.all(), &mut inside, Need::Optional)?;
                 *reached |= if binds { &inside } else { &before };
             }
             pending = pending.without(i);
@@ -132,28 +140,30 @@ impl<'a> Planner<'a> {
     }
 
     /// None if the step cannot be traversed, or is too large. Only the first step may be entered at a constant.
-    fn start(&self, action: &Action, reached: &Bits, is_first: bool) -> Option<Start> {
+    fn start(&self, action: &Action, reached: &Bits) -> Option<Start> {
         let rows = |end: Slot| match end.var() {
             Some(var) => reached.contains(var).then(|| self.rows[&(var as u32)]),
-            None => is_first.then_some(1.0),
+            None => self.steps.is_empty().then_some(1.0),
         };
         let is_plain = |triple: &Triple| triple.property().is_some_and(|(graphs, _)| *graphs == self.graphs);
         let start = match action {
             // By its subject if possible, which has few facts.
             Action::Triple(triple) if is_plain(triple) => (0..2).find_map(|end| {
                 let slot = triple.slots[2 * end];
-                Some((end, rows(slot)? * triple.fanout(self.cx, &slot.var().into_iter().collect())))
+                let fanout = triple.fanout(self.cx, &slot.var().into_iter().collect());
+                Some(Start { end, facts: rows(slot)? * fanout })
             }),
             Action::Path(path) if path.edges.iter().filter_map(|edge| edge.triple.as_ref()).all(is_plain) => {
-                let starts = (0..2).filter_map(|end| Some((end, rows(path.ends[end])? * path.fanout(self.cx, end))));
-                starts.min_by(|a, b| a.1.total_cmp(&b.1))
+                let starts = (0..2)
+                    .filter_map(|end| Some(Start { end, facts: rows(path.ends[end])? * path.fanout(self.cx, end) }));
+                starts.min_by(|a, b| a.facts.total_cmp(&b.facts))
             }
             _ => None,
         };
-        start.filter(|(_, facts)| *facts <= facts_max(self.cx))
+        start.filter(|start| start.facts <= facts_max(self.cx))
     }
 
-    fn add(&mut self, step: &Step, (end, facts): Start, reached: &mut Bits, is_required: bool) -> Result<()> {
+    fn add(&mut self, step: &Step, Start { end, facts }: Start, reached: &mut Bits, need: Need) -> Result<()> {
         let action = &step.action;
         self.steps.insert(step.number);
         let ends = match action {
@@ -177,7 +187,7 @@ impl<'a> Planner<'a> {
         let to = to.map(|var| var as u32);
         match (action, ends[1 - end]) {
             (Action::Path(path), _) => self.path(path, end, from, to),
-            (Action::Triple(triple), Slot::Constant(other)) if is_required => {
+            (Action::Triple(triple), Slot::Constant(other)) if need == Need::Required => {
                 self.rows.entry(from).and_modify(|rows| *rows = rows.min(facts.max(1.0)));
                 self.transition(from, None, Some(triple), end == 1, Some(other))
             }
@@ -208,8 +218,17 @@ impl<'a> Planner<'a> {
         required: Option<Id>,
     ) -> Result<()> {
         let term = |id: Option<Id>| id.map(|id| self.cx.ids.term_id(id)).transpose();
-        let (predicate, required) = (term(by.and_then(Triple::property).map(|(_, id)| id))?, term(required)?);
+        let predicate = term(by.and_then(Triple::property).map(|(_, id)| id))?;
+        let required = term(required)?;
         self.transitions.push(Transition { from, to, predicate, inverse, required });
         Ok(())
     }
+}
+
+/// The patterns of one unknown subject are one request as a fragment, and only the finished rows come back.
+fn is_star_without_keys(join: &Join, chosen: usize, pending: &Bits, bound: &Bits) -> bool {
+    let subject = |step: &Step| step.triple().map(|triple| triple.slots[0]);
+    let Some(centre) = subject(&join.steps[chosen]) else { return false };
+    let mut patterns = pending.iter().map(|i| &join.steps[i]).filter(|step| !step.is_expression());
+    !centre.is_given(bound) && patterns.all(|step| subject(step) == Some(centre))
 }

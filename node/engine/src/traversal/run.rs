@@ -5,8 +5,7 @@ use crate::Result;
 use crate::context::Options;
 use crate::data::{Data, Read};
 use crate::dataset::Graphs;
-use crate::ids::{Id, Ids, UNBOUND};
-use crate::memory::Memory;
+use crate::ids::{Id, Ids, Room, UNBOUND};
 use beam_wire::TermId;
 use beam_wire::env::Size;
 use beam_wire::message::query::{AdjacencyLists, Traversal};
@@ -26,39 +25,66 @@ pub async fn execute_traversal(
     options: Options,
 ) -> Result<AdjacencyLists> {
     let size_max = SIZE_MAX.min(SIZE_PER_NODE * options.env.sizes().get(Size::TraversalNodes));
-    let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool);
-    let ids = Ids::new(data.dictionary(), memory.hold("its terms"));
-    let (mut automaton, mut lists, mut read) = (Automaton::new(traversal, &ids)?, Lists::default(), Vec::new());
+    let ids = Ids::new(data.dictionary(), Room::of(&options.limits, options.env.sizes()));
+    let mut automaton = Automaton::new(traversal, &ids)?;
+    let mut lists = Lists::default();
+    let mut read = Vec::new();
+
     'levels: loop {
-        automaton.advance(&lists);
-        let mut nodes = ids.term_ids(&Vec::from_iter(automaton.frontier.iter().map(|(_, node)| *node)))?.into_iter();
-        automaton.frontier.retain(|_| nodes.next().is_some_and(|node| holds(&node)));
-        let mut missing: Vec<_> = automaton.frontier.iter().flat_map(|at| automaton.missing(*at, &lists)).collect();
-        missing.sort_unstable();
-        missing.dedup_by_key(|(key, _)| *key);
+        let missing = next_level(&mut automaton, &lists, &ids, &holds)?;
         if missing.is_empty() {
             break;
         }
         for keys in missing.chunk_by(|(a, _), (b, _)| a.inverse == b.inverse) {
             let Some(room) = size_max.checked_sub(lists.size() + keys.len()) else { break 'levels };
             let Some(facts) = facts(data, &ids, graphs, keys, room).await? else { break 'levels };
-            let mut rest = &facts[..];
-            for (key, _) in keys {
-                let own;
-                (own, rest) = rest.split_at(rest.iter().take_while(|(of, _)| of == key).count());
-                lists.insert(*key, own.iter().map(|(_, neighbour)| *neighbour));
-            }
+            add_lists(&mut lists, keys, &facts);
             read.extend_from_slice(keys);
         }
     }
-    let (mut heads, mut all) = (Vec::with_capacity(read.len()), Vec::with_capacity(lists.size()));
-    for (key, position) in read {
-        let neighbours = lists.get(&key).expect("it was read");
-        heads.push((position as u32, neighbours.len() as u32));
-        all.push(key.node);
-        all.extend(neighbours);
+    encode(&ids, &lists, &read)
+}
+
+/// The key of a list, with the position of a transition that reads it.
+type Wanted = (Key, usize);
+
+/// The lists that the view must read next, ascending.
+fn next_level(
+    automaton: &mut Automaton,
+    lists: &Lists,
+    ids: &Ids<'_>,
+    holds: impl Fn(&TermId) -> bool,
+) -> Result<Vec<Wanted>> {
+    automaton.advance(lists);
+    let nodes = Vec::from_iter(automaton.frontier.iter().map(|(_, node)| *node));
+    let mut terms = ids.term_ids(&nodes)?.into_iter();
+    automaton.frontier.retain(|_| terms.next().is_some_and(|node| holds(&node)));
+
+    let mut missing: Vec<_> = automaton.frontier.iter().flat_map(|at| automaton.missing(*at, lists)).collect();
+    missing.sort_unstable();
+    missing.dedup_by_key(|(key, _)| *key);
+    Ok(missing)
+}
+
+/// Keys and facts ascend. A key without facts gets an empty list.
+fn add_lists(lists: &mut Lists, keys: &[Wanted], mut facts: &[(Key, Id)]) {
+    for (key, _) in keys {
+        let (own, rest) = facts.split_at(facts.partition_point(|(of, _)| of == key));
+        lists.insert(*key, own.iter().map(|(_, neighbour)| *neighbour));
+        facts = rest;
     }
-    let terms: Vec<_> = ids.term_ids(&all)?.into_iter().map(|term| term.0).collect();
+}
+
+fn encode(ids: &Ids<'_>, lists: &Lists, read: &[Wanted]) -> Result<AdjacencyLists> {
+    let mut heads = Vec::with_capacity(read.len());
+    let mut nodes = Vec::with_capacity(lists.size());
+    for (key, position) in read {
+        let neighbours = lists.get(key).expect("it was read");
+        heads.push((*position as u32, neighbours.len() as u32));
+        nodes.push(key.node);
+        nodes.extend(neighbours);
+    }
+    let terms: Vec<_> = ids.term_ids(&nodes)?.into_iter().map(|term| term.0).collect();
     Ok(AdjacencyLists { lists: heads, ids: terms.into_flattened().into() })
 }
 
@@ -67,11 +93,11 @@ async fn facts<'a>(
     data: &'a dyn Data,
     ids: &'a Ids<'a>,
     graphs: &Graphs,
-    keys: &[(Key, usize)],
+    keys: &[Wanted],
     max: usize,
 ) -> Result<Option<Vec<(Key, Id)>>> {
     let inverse = keys[0].0.inverse;
-    let pattern = |(Key { node, predicate, .. }, _): &(Key, usize)| match inverse {
+    let pattern = |(Key { node, predicate, .. }, _): &Wanted| match inverse {
         true => [UNBOUND, *predicate, *node],
         false => [*node, *predicate, UNBOUND],
     };

@@ -57,23 +57,13 @@ impl Traversed {
     pub async fn fetch(&self, cx: Cx<'_>, mut traversal: Traversal, graphs: Graphs) -> Result<()> {
         let views = cx.data.fragments().expect("a traversal is planned only where views run fragments");
         let mut automaton = Automaton::new(&traversal, &cx.ids)?;
-        loop {
-            {
-                let state = &mut *lock(&self.0);
-                automaton.advance(state.by_graph.entry(graphs.clone()).or_default());
-                state.has_ended |= cx.sizes().is_exceeded(Size::TraversalNodes, automaton.frontier.len())
-                    || state.rounds >= ROUNDS_MAX
-                    || !cx.memory.can_spare(ROUND_BYTES);
-                if automaton.frontier.is_empty() || state.has_ended {
-                    return Ok(());
-                }
-                state.rounds += 1;
-            }
+        while lock(&self.0).begin_round(cx, &graphs, &mut automaton) {
             let node = |(state, node): &(u32, Id)| Ok((*state, cx.ids.term_id(*node)?));
             traversal.nodes = automaton.frontier.iter().map(node).collect::<Result<_>>()?;
             let replies = views.traverse(&traversal, &graphs).await?;
             lock(&self.0).add(cx, &graphs, &automaton, replies)?;
         }
+        Ok(())
     }
 
     /// Whether it has the facts of a pattern for all rows.
@@ -91,6 +81,17 @@ impl Traversed {
 }
 
 impl State {
+    /// Takes an automaton as far as the lists reach. Returns whether views are to be asked for more.
+    fn begin_round(&mut self, cx: Cx<'_>, graphs: &Graphs, automaton: &mut Automaton) -> bool {
+        automaton.advance(self.by_graph.entry(graphs.clone()).or_default());
+        let has_many_nodes = cx.sizes().is_exceeded(Size::TraversalNodes, automaton.frontier.len());
+        self.has_ended |= has_many_nodes || self.rounds >= ROUNDS_MAX || !cx.memory.can_spare(ROUND_BYTES);
+
+        let goes_on = !automaton.frontier.is_empty() && !self.has_ended;
+        self.rounds += usize::from(goes_on);
+        goes_on
+    }
+
     /// Adds what views have read for the frontier of an automaton.
     fn add(&mut self, cx: Cx<'_>, graphs: &Graphs, automaton: &Automaton, replies: Vec<AdjacencyLists>) -> Result<()> {
         let lists = self.by_graph.entry(graphs.clone()).or_default();
@@ -112,12 +113,13 @@ impl State {
     /// The list of each row, and the slot that has its neighbours.
     fn lists(&self, triple: &Triple, batch: &Batch) -> Option<(Slot, Vec<&[Id]>)> {
         let (graphs, predicate) = triple.property()?;
-        let (lists, bound) = (self.by_graph.get(graphs)?, batch.vars());
+        let lists = self.by_graph.get(graphs)?;
+        let bound = batch.vars();
         [0, 2].into_iter().filter(|end| triple.slots[*end].is_given(&bound)).find_map(|end| {
             let list = |node| lists.get(&Key { inverse: end == 2, node, predicate });
             let found: Vec<_> = triple.slots[end].column(batch).into_iter().map(list).collect::<Option<_>>()?;
-            (found.iter().map(|list| list.len()).sum::<usize>() <= self.rows_max)
-                .then_some((triple.slots[2 - end], found))
+            let rows: usize = found.iter().map(|list| list.len()).sum();
+            (rows <= self.rows_max).then_some((triple.slots[2 - end], found))
         })
     }
 }

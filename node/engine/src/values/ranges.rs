@@ -90,8 +90,9 @@ impl IdRange {
         IdRange { first: self.first.max(other.first), last: self.last.min(other.last) }
     }
 
+    /// Whether it has a term.
     #[inline]
-    pub(crate) fn contains(&self, id: &TermId) -> bool {
+    pub fn contains(&self, id: &TermId) -> bool {
         self.first <= *id && *id <= self.last
     }
 }

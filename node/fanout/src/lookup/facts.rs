@@ -6,6 +6,7 @@ use beam_remote::view::Asking;
 use beam_wire::fact::Pattern;
 use beam_wire::message::view::{LookupChunk, ViewLookup};
 use beam_wire::{CallError, Code, Fact, Point, Range, Space, TermId, Version};
+use std::collections::BTreeSet;
 
 /// Patterns, grouped by how they are looked up: by subject, else by object, else with a scan of the whole subject space.
 ///
@@ -52,6 +53,17 @@ impl Keys {
         keys.scans.sort_unstable();
         keys.scans.dedup();
         keys
+    }
+
+    /// The patterns that find in the subject space what some referrals stand for.
+    pub(super) fn referred(&self, referrals: &[Fact]) -> Vec<Pattern> {
+        let of_referral = |referral| self.objects.iter().filter_map(move |(_, pattern)| pattern.referred(referral));
+        BTreeSet::from_iter(referrals.iter().flat_map(of_referral)).into_iter().collect()
+    }
+
+    /// Distinct patterns that go to the whole subject space.
+    pub(super) fn scans(patterns: &[Pattern]) -> Keys {
+        Keys { scans: patterns.to_vec(), ..Keys::default() }
     }
 
     pub(super) fn questions(&self, at: Version, limit: usize) -> Vec<Lookup<'_>> {
@@ -108,6 +120,10 @@ impl Question for Lookup<'_> {
         let mut facts = Vec::with_capacity(reply.facts.len());
         for (number, fact) in reply.facts {
             let number = number as usize;
+            if self.kind == Kind::Objects && fact.is_referral() {
+                facts.push(fact);
+                continue;
+            }
             let Some(pattern) = request.patterns.get(number).filter(|p| p.matches(&fact)) else {
                 let message = format!("the view sent a fact that does not match pattern {number}");
                 return Err(CallError::elsewhere(Code::Internal, message));

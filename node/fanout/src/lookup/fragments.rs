@@ -4,20 +4,20 @@ use super::Lookups;
 use super::traversals::{Neighbours, traverses};
 use crate::exposure::Exposure;
 use crate::{Question, Topic, ranges_of};
-use beam_engine::{Fragments, Graphs, Schemas, Subjects};
+use beam_engine::{Centres, Fragment, Fragments, Graphs, QueryError, Schemas, Spool, Spooled};
 use beam_quarantine::query_text;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::Kind;
-use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal};
-use beam_wire::message::request::{FragmentRequest, TraverseOptions};
+use beam_wire::message::request::{FragmentReply, FragmentRequest, TraverseOptions};
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
-use beam_wire::{CallError, Code, Point, Range, TermId, Version};
+use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
 use futures::future::BoxFuture;
 use quick_cache::sync::Cache;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -36,52 +36,33 @@ impl Default for HarmlessPieces {
 impl Fragments for Lookups<'_> {
     fn run<'a>(
         &'a self,
-        piece: &'a Piece,
-        options: &'a FragmentOptions,
-        subjects: Subjects,
-        chunks_max: usize,
-    ) -> BoxFuture<'a, Result<Option<Vec<FragmentRows>>, CallError>> {
+        fragment: &'a Fragment,
+        spool: &'a Spool,
+        replies_max: usize,
+    ) -> BoxFuture<'a, Result<Option<Vec<Spooled>>, CallError>> {
         Box::pin(async move {
-            let ids = piece.keys.as_chunks().0.iter();
-            let points: Vec<Point> = match subjects {
-                Subjects::All => Vec::new(),
-                Subjects::One(subject) => vec![subject.point(); piece.numbers.len()],
-                Subjects::Given(column) => {
-                    ids.skip(column).step_by(piece.given.len()).map(|id| TermId(*id).point()).collect()
-                }
-            };
-            let space = options.space;
-            let table = self.fanout.views().table();
-            let served = table.iter().flat_map(|view| &view.status.serves).filter(|served| served.space == space);
-            let served: Vec<Range> = served.map(|served| served.range).collect();
+            let Fragment { piece, centres, .. } = fragment;
+            let points = points_of(piece, *centres);
+            let served = self.subject_ranges();
+            let keys_of_view = points.len().div_ceil(served.len().max(1));
             let is_spread = piece.given.len() == 1
-                && matches!(subjects, Subjects::Given(_))
-                && self.fanout.sizes().is_exceeded(Size::SpreadKeys, points.len().div_ceil(served.len().max(1)));
+                && matches!(centres, Centres::Given(_))
+                && self.fanout.sizes().is_exceeded(Size::SpreadKeys, keys_of_view);
             let wanted =
                 if points.is_empty() || is_spread { vec![Range::ALL] } else { ranges_of(points.iter().copied()) };
-            let (at, exposure, harmless) = (self.at, self.exposure, self.harmless);
+
             let has_expression = piece.sparql.contains("FILTER") || piece.sparql.contains(" AS ");
             let filtered = has_expression.then(|| xxh3_64(piece.sparql.as_bytes()));
-            let memory_bytes = self.memory_bytes_max as u64;
-            let rows = Rows {
-                at,
-                piece,
-                options,
-                memory_bytes,
-                points,
-                wanted,
-                served,
-                chunks_max,
-                exposure,
-                filtered,
-                harmless,
-            };
-
+            let rows = Rows { source: self, fragment, spool, points, wanted, served, replies_max, filtered };
             let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await?;
             rows.has_done_no_harm();
             self.exposure.inspect(|exposure| exposure.answered());
             Ok(answer.complete.then_some(answer.found))
         })
+    }
+
+    fn centred_partitions(&self) -> usize {
+        if self.fanout.views().table().iter().all(takes_options) { self.partitions() } else { 1 }
     }
 
     fn can_traverse(&self) -> bool {
@@ -129,78 +110,105 @@ impl Fragments for Lookups<'_> {
     }
 }
 
+impl Lookups<'_> {
+    /// The ranges of all views.
+    fn subject_ranges(&self) -> Vec<Range> {
+        let table = self.fanout.views().table();
+        let served = table.iter().flat_map(|view| &view.status.serves);
+        served.filter(|served| served.space == Space::Subject).map(|served| served.range).collect()
+    }
+
+    /// About how many views a question about all subjects goes to.
+    pub(super) fn partitions(&self) -> usize {
+        BTreeSet::from_iter(self.subject_ranges().into_iter().map(|range| range.first)).len().max(1)
+    }
+}
+
+fn takes_options(view: &View) -> bool {
+    view.supports(Kind::ViewPartial) && traverses(view)
+}
+
+/// The point of each key's centre; none if that is not given.
+fn points_of(piece: &Piece, centres: Centres) -> Vec<Point> {
+    match centres {
+        Centres::All => Vec::new(),
+        Centres::One(centre) => vec![centre.point(); piece.numbers.len()],
+        Centres::Given(column) => {
+            let ids = piece.keys.as_chunks().0.iter().skip(column).step_by(piece.given.len());
+            ids.map(|id| TermId(*id).point()).collect()
+        }
+    }
+}
+
 struct Rows<'a> {
-    at: Version,
-    piece: &'a Piece,
-    options: &'a FragmentOptions,
-    memory_bytes: u64,
-    /// The point of each key's subject; empty if that is not given.
+    source: &'a Lookups<'a>,
+    fragment: &'a Fragment,
+    spool: &'a Spool,
+    /// See [`points_of`].
     points: Vec<Point>,
-    chunks_max: usize,
+    replies_max: usize,
     wanted: Vec<Range>,
     /// The ranges of all views.
     served: Vec<Range>,
-    exposure: Option<&'a Exposure>,
     /// The hash of the piece, unless it consists of patterns alone, which are as harmless as look-ups.
     filtered: Option<u64>,
-    harmless: &'a HarmlessPieces,
 }
 
 impl Rows<'_> {
-    /// Nothing for a reply that only shows that the view is computing.
-    fn checked(&self, reply: FragmentRows) -> Result<Vec<FragmentRows>, CallError> {
-        let PieceRows { ids, keys, columns, counts } = &reply.rows;
-        if keys.is_empty() {
-            return Ok(Vec::new());
-        }
+    fn check(&self, PieceRows { ids, keys, columns, counts }: &PieceRows) -> Result<(), CallError> {
         let is_cell = |position: &u32| (*position as usize) < ids.len() / size_of::<TermId>() || *position == u32::MAX;
-        let is_valid = columns.len() >= self.piece.returned.len()
+        let is_valid = columns.len() >= self.fragment.piece.returned.len()
             && columns.iter().all(|column| column.len() == keys.len() && column.iter().all(is_cell))
-            && keys.iter().all(|key| (*key as usize) < self.piece.numbers.len())
-            && counts.len() == if self.piece.counted { keys.len() } else { 0 };
+            && keys.iter().all(|key| (*key as usize) < self.fragment.piece.numbers.len())
+            && counts.len() == if self.fragment.piece.counted { keys.len() } else { 0 };
         if !is_valid {
             return Err(CallError::elsewhere(Code::Internal, "the view sent rows that do not fit the piece"));
         }
         self.has_done_no_harm();
-        Ok(vec![reply])
+        Ok(())
     }
 
     fn has_done_no_harm(&self) {
         if let Some(hash) = self.filtered.filter(|_| !self.is_harmless()) {
-            self.harmless.0.insert(hash, ());
+            self.source.harmless.0.insert(hash, ());
         }
     }
 }
 
 impl Question for Rows<'_> {
     type Call = FragmentRequest;
-    type Found = FragmentRows;
+    type Found = Spooled;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Query, at: self.at, space: Some(self.options.space), wanted: &self.wanted }
+        Topic { asking: Asking::Query, at: self.source.at, space: Some(Space::Subject), wanted: &self.wanted }
     }
 
     fn exposure(&self) -> Option<&Exposure> {
-        self.exposure
+        self.source.exposure
     }
 
     fn accepts(&self, view: &View) -> bool {
-        view.supports(Kind::ViewFragment)
+        if self.fragment.options == Default::default() {
+            view.supports(Kind::ViewFragment)
+        } else {
+            takes_options(view)
+        }
     }
 
     fn is_harmless(&self) -> bool {
-        self.filtered.is_none_or(|hash| self.harmless.0.get(&hash).is_some())
+        self.filtered.is_none_or(|hash| self.source.harmless.0.get(&hash).is_some())
     }
 
     fn limit(&self) -> usize {
         // Each view may send one reply that is not full.
-        self.chunks_max + self.served.len()
+        self.replies_max.saturating_add(self.served.len())
     }
 
     fn request(&self, range: Range) -> FragmentRequest {
-        let mut piece = self.piece.clone();
+        let mut piece = self.fragment.piece.clone();
         if !self.points.is_empty() {
-            let (width, mut keys) = (size_of::<TermId>() * piece.given.len(), Vec::with_capacity(piece.keys.len()));
+            let width = size_of::<TermId>() * piece.given.len();
+            let mut keys = Vec::with_capacity(piece.keys.len());
             piece.numbers.retain(|row| range.contains(self.points[*row as usize]));
             piece.numbers.iter().for_each(|row| keys.extend_from_slice(&piece.keys[*row as usize * width..][..width]));
             piece.keys = keys.into();
@@ -212,18 +220,26 @@ impl Question for Rows<'_> {
         let range = if self.points.is_empty() { range } else { common.unwrap_or(range) };
 
         // A validation has no text of a client, so the fragment stands for itself.
-        let query = self.exposure.map_or_else(|| query_text(&piece.sparql), |exposure| exposure.query.clone());
+        let query = self.source.exposure.map_or_else(|| query_text(&piece.sparql), |exposure| exposure.query.clone());
         FragmentRequest {
-            at: self.at,
+            at: self.source.at,
             range,
             fragment: piece,
             query,
-            memory_bytes: self.memory_bytes,
-            wanted: self.options.clone(),
+            memory_bytes: self.source.memory_bytes_max as u64,
+            wanted: self.fragment.wanted.clone(),
+            options: self.fragment.options.clone(),
         }
     }
 
-    fn take(&self, _: &FragmentRequest, reply: FragmentRows) -> Result<Vec<FragmentRows>, CallError> {
-        self.checked(reply)
+    fn take(&self, _: &FragmentRequest, reply: FragmentReply) -> Result<Vec<Spooled>, CallError> {
+        match &reply {
+            FragmentReply::Rows(heartbeat) if heartbeat.rows.keys.is_empty() => return Ok(Vec::new()),
+            FragmentReply::Rows(chunk) => self.check(&chunk.rows)?,
+            FragmentReply::Terms(_) | FragmentReply::LeftOut(_) | FragmentReply::LacksTerm => {}
+        }
+        // No other view would do better if this node has no room.
+        let no_room = |error: QueryError| CallError::never(Code::QueryTooLarge, error.to_string());
+        Ok(vec![self.spool.keep(reply).map_err(no_room)?])
     }
 }

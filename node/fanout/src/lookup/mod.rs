@@ -18,7 +18,7 @@ pub use term_cache::{TermCache, text_bytes};
 
 use crate::exposure::Exposure;
 use crate::{Fanout, Tally};
-use beam_engine::{FactPages, Found, Fragments, Source};
+use beam_engine::{BATCH_MAX, FactPages, Found, Fragments, Source};
 use beam_wire::fact::Pattern;
 use beam_wire::message::Kind;
 use beam_wire::settings::TextIndex;
@@ -66,6 +66,14 @@ impl Lookups<'_> {
         }
     }
 
+    async fn ask_for_facts(&self, keys: &Keys, limit: usize) -> Result<Found, CallError> {
+        let questions = keys.questions(self.at, limit);
+        let asked = questions.iter().map(|question| self.fanout.ask(question, self.deadline, &self.tally));
+        let answers = try_join_all(asked).await?;
+        let complete = answers.iter().all(|answer| answer.complete);
+        Ok(Found { facts: answers.into_iter().flat_map(|answer| answer.found).collect(), complete })
+    }
+
     async fn ask_for_terms(
         &self,
         ids: Vec<TermId>,
@@ -85,14 +93,22 @@ impl Source for Lookups<'_> {
     fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
         Box::pin(async move {
             let keys = Keys::sort(patterns);
-            let questions = keys.questions(self.at, limit);
-            let asked = questions.iter().map(|q| self.fanout.ask(q, self.deadline, &self.tally));
-            let answers = try_join_all(asked).await?;
-            let complete = answers.iter().all(|a| a.complete);
-            let mut facts: Vec<Fact> = answers.into_iter().flat_map(|a| a.found).collect();
+            let mut found = self.ask_for_facts(&keys, limit).await?;
+            let mut referrals = take_referrals(&mut found.facts);
+            while !found.complete && found.facts.len() < limit && !referrals.is_empty() {
+                // The referrals have counted against the limit.
+                found = self.ask_for_facts(&keys, limit + referrals.len()).await?;
+                referrals = take_referrals(&mut found.facts);
+            }
+            for patterns in keys.referred(&referrals).chunks(BATCH_MAX) {
+                let more = self.ask_for_facts(&Keys::scans(patterns), limit).await?;
+                found.complete &= more.complete;
+                found.facts.extend(more.facts);
+            }
             // Views answer in any order, and not always the same ones answer.
-            facts.sort_unstable();
-            Ok(Found { facts, complete })
+            found.facts.sort_unstable();
+            found.facts.dedup();
+            Ok(found)
         })
     }
 
@@ -122,4 +138,8 @@ fn in_range<K>(keys: &[K], range: Range, point: impl Fn(&K) -> Point) -> &[K] {
     let first = keys.partition_point(|k| point(k) < range.first);
     let end = keys.partition_point(|k| point(k) <= range.last);
     &keys[first..end]
+}
+
+fn take_referrals(facts: &mut Vec<Fact>) -> Vec<Fact> {
+    facts.extract_if(.., |fact| fact.is_referral()).collect()
 }

@@ -1,6 +1,6 @@
 //! Reads the facts of one pattern page by page. A page is named by its first fact, so any replica can send it.
 
-use super::Lookups;
+use super::{Lookups, take_referrals};
 use crate::{Fanout, Question, Tally, Topic, ranges_of};
 use async_fn_stream::try_fn_stream;
 use beam_engine::FactPages;
@@ -35,6 +35,9 @@ pub fn pages<'a>(
         loop {
             // Each partition sends its first facts, so the first of all are among them.
             let mut facts = fanout.ask(&page, deadline(), tally).await?.found;
+            for referred in take_referrals(&mut facts).iter().filter_map(|referral| page_of_frequent(&page, referral)) {
+                facts.extend(fanout.ask(&referred, deadline(), tally).await?.found);
+            }
             facts.sort_by_key(|fact| order.arrange(fact));
             page.from = facts.get(page_facts).copied();
             facts.truncate(page_facts);
@@ -45,6 +48,15 @@ pub fn pages<'a>(
             sizes.note_reached(Size::PageFacts);
         }
     }))
+}
+
+/// The page of the subject space that has the facts of a referral, which are in the same order there. None if earlier
+/// pages have had them all.
+fn page_of_frequent(page: &ViewScan, referral: &Fact) -> Option<ViewScan> {
+    let is_passed = page.from.is_some_and(|from| from.predicate > referral.predicate);
+    let pattern = page.pattern.referred(referral).filter(|_| !is_passed)?;
+    let from = page.from.filter(|from| pattern.matches(from));
+    Some(ViewScan { space: Space::Subject, range: Range::ALL, pattern, from, ..*page })
 }
 
 impl Question for ViewScan {
@@ -60,8 +72,8 @@ impl Question for ViewScan {
     }
 
     fn take(&self, _: &ViewScan, chunk: LookupChunk) -> Result<Vec<Fact>, CallError> {
-        let facts: Option<_> =
-            chunk.facts.into_iter().map(|(_, fact)| self.pattern.matches(&fact).then_some(fact)).collect();
+        let is_asked = |fact: &Fact| self.pattern.matches(fact) || self.pattern.referred(fact).is_some();
+        let facts: Option<_> = chunk.facts.into_iter().map(|(_, fact)| is_asked(&fact).then_some(fact)).collect();
         facts
             .ok_or_else(|| CallError::elsewhere(Code::Internal, "the view sent a fact that does not match the pattern"))
     }

@@ -1,15 +1,19 @@
 //! Asks views for statistics, and keeps them for all queries.
 
 use super::Lookups;
+use crate::cover::ranges_of;
 use crate::{Question, Topic};
 use beam_engine::BATCH_MAX;
 use beam_remote::view::{Asking, View, Views};
+use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::Kind;
 use beam_wire::message::fragment::{ObjectSample, ViewSample};
 use beam_wire::message::query::{Estimate, ViewEstimate};
-use beam_wire::{CallError, Range, Space, TermId, Version};
+use beam_wire::message::view::{Counts, ViewCount};
+use beam_wire::{CallError, Point, Range, Space, TermId, Version};
 use foldhash::HashMap;
+use futures::future::try_join;
 use std::hash::Hash;
 use std::sync::{Arc, Mutex};
 
@@ -32,9 +36,45 @@ pub struct Estimates {
 type Known<K, T> = Mutex<HashMap<K, (u64, T)>>;
 
 impl Lookups<'_> {
+    /// The facts of a rare object are counted by its owner alone. All partitions are asked about anything else.
     pub(super) async fn ask_for_estimates(&self, patterns: Vec<Pattern>) -> Result<Vec<Estimate>, CallError> {
+        let size = self.size();
+        let known = &self.estimates.patterns;
+        let is_new_object = |pattern: &&Pattern| {
+            pattern.subject.is_none() && pattern.object.is_some() && current(known, pattern, size).is_none()
+        };
+        let objects = Vec::from_iter(patterns.iter().filter(is_new_object).take(BATCH_MAX).copied());
+        if objects.is_empty() || self.partitions() == 1 {
+            return self.ask_all_for_estimates(patterns).await;
+        }
+
+        let without_object = |pattern: &Pattern| Pattern { object: None, ..*pattern };
+        let others = patterns.iter().filter(|pattern| !objects.contains(pattern)).copied();
+        let general = self.ask_all_for_estimates(objects.iter().map(without_object).chain(others).collect());
+        let limit = self.fanout.sizes().get(Size::RareFacts) as u64;
+        let counting = CountByObject::new(self.at, &objects, limit);
+        let (general, counted) = try_join(general, self.fanout.ask(&counting, self.deadline, &self.tally)).await?;
+
+        let counts = HashMap::from_iter(counted.found);
+        for (pattern, estimate) in objects.iter().zip(general) {
+            match counts.get(pattern).copied() {
+                Some(facts) if facts < limit => {
+                    keep(known, PATTERNS_MAX, *pattern, (size, Estimate { facts, ..estimate }))
+                }
+                _ => self.fanout.sizes().note_reached(Size::RareFacts),
+            }
+        }
+        self.ask_all_for_estimates(patterns).await
+    }
+
+    async fn ask_all_for_estimates(&self, patterns: Vec<Pattern>) -> Result<Vec<Estimate>, CallError> {
         let question = |asked| Statistics { at: self.at, asked };
         self.known_or_asked(&self.estimates.patterns, PATTERNS_MAX, patterns, question, unite).await
+    }
+
+    /// The number of facts in all views.
+    fn size(&self) -> u64 {
+        self.fanout.views().table().iter().map(|view| view.status.facts).sum()
     }
 
     pub(super) async fn ask_for_samples(&self, predicates: Vec<TermId>) -> Result<Vec<Arc<[TermId]>>, CallError> {
@@ -52,25 +92,34 @@ impl Lookups<'_> {
         question: impl Fn(Vec<K>) -> Q,
         unite: fn(T, &Q::Found) -> T,
     ) -> Result<Vec<T>, CallError> {
-        let known = || known.lock().expect("no holder panics");
-        let size: u64 = self.fanout.views().table().iter().map(|view| view.status.facts).sum();
-        let current = |key: K| known().get(&key).cloned().filter(|(then, _)| then.abs_diff(size) <= size / 64);
-        let mut found: HashMap<K, T> = keys.iter().filter_map(|key| Some((*key, current(*key)?.1))).collect();
+        let size = self.size();
+        let mut found: HashMap<K, T> = keys.iter().filter_map(|key| Some((*key, current(known, key, size)?))).collect();
         let unknown: Vec<K> = keys.iter().copied().filter(|key| !found.contains_key(key)).collect();
         for asked in unknown.chunks(BATCH_MAX) {
             let parts = self.fanout.ask(&question(asked.to_vec()), self.deadline, &self.tally).await?.found;
-            let mut known = known();
-            if known.len() >= known_max {
-                known.clear();
-            }
+
             for (i, key) in asked.iter().enumerate() {
                 let united = parts.iter().skip(i).step_by(asked.len()).fold(T::default(), unite);
-                known.insert(*key, (size, united.clone()));
+                keep(known, known_max, *key, (size, united.clone()));
                 found.insert(*key, united);
             }
         }
         Ok(keys.iter().map(|key| found[key].clone()).collect())
     }
+}
+
+/// What was learnt when the database had about this size.
+fn current<K: Eq + Hash, T: Clone>(known: &Known<K, T>, key: &K, size: u64) -> Option<T> {
+    let known = known.lock().expect("no holder panics");
+    known.get(key).filter(|(then, _)| then.abs_diff(size) <= size / 64).map(|(_, value)| value.clone())
+}
+
+fn keep<K: Eq + Hash, T>(known: &Known<K, T>, known_max: usize, key: K, value: (u64, T)) {
+    let mut known = known.lock().expect("no holder panics");
+    if known.len() >= known_max {
+        known.clear();
+    }
+    known.insert(key, value);
 }
 
 /// Partitions have different subjects. They share an object the more likely, the more facts it has.
@@ -128,5 +177,39 @@ impl Question for Samples {
 
     fn take(&self, _: &ViewSample, sample: ObjectSample) -> Result<Vec<ObjectSample>, CallError> {
         Ok(vec![sample])
+    }
+}
+
+/// Counts the facts of some patterns at the owners of their objects, up to a limit.
+struct CountByObject {
+    at: Version,
+    patterns: Vec<(Point, Pattern)>,
+    wanted: Vec<Range>,
+    limit: u64,
+}
+
+impl CountByObject {
+    fn new(at: Version, patterns: &[Pattern], limit: u64) -> CountByObject {
+        let patterns = Vec::from_iter(patterns.iter().filter_map(|pattern| Some((pattern.object?.point(), *pattern))));
+        CountByObject { at, wanted: ranges_of(patterns.iter().map(|(point, _)| *point)), patterns, limit }
+    }
+}
+
+impl Question for CountByObject {
+    type Call = ViewCount;
+    type Found = (Pattern, u64);
+
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Count, at: self.at, space: Some(Space::Object), wanted: &self.wanted }
+    }
+
+    fn request(&self, range: Range) -> ViewCount {
+        let in_range = self.patterns.iter().filter(|(point, _)| range.contains(*point));
+        let patterns = in_range.map(|(_, pattern)| *pattern).collect();
+        ViewCount { at: self.at, space: Space::Object, range, patterns, limit: self.limit }
+    }
+
+    fn take(&self, request: &ViewCount, reply: Counts) -> Result<Vec<(Pattern, u64)>, CallError> {
+        Ok(request.patterns.iter().copied().zip(reply.counts).collect())
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn call(
         let unnamed = || CallError::elsewhere(Code::Unavailable, format!("DNS no longer names view {node}"));
         let calling = async {
             let peer = shared.peers.peer(&shared.target(&node).ok_or_else(unnamed)?, lane).await?;
-            shared.peers.call_encoded(&peer, request, deadline).await
+            peer.call_encoded(request, deadline).await
         };
         let mut caller = calling.await.inspect_err(|_| waiting.failed())?;
         loop {

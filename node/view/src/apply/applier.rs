@@ -134,6 +134,8 @@ pub struct Applier {
     pub(super) drafts: Drafts,
     /// The pass that completes counters and checksums.
     pub(super) sweep: Option<Sweep>,
+    /// The rows that the object space had when it was last searched for frequent objects.
+    pub(super) searched_rows: u64,
     /// The index of the newest verdict checkpoint.
     checkpoint: LogIndex,
     /// Bytes of entries since that checkpoint.
@@ -182,6 +184,7 @@ impl Applier {
             bulk: None,
             drafts: Drafts::default(),
             sweep: None,
+            searched_rows: 0,
             checkpoint: judged,
             unsaved_bytes: 0,
             terms: TermWriter::new(store.held().clone()),

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub(super) type CountChanges = BTreeMap<(TermId, bool), i64>;
 
 /// The counter that a fact belongs to.
-pub(super) fn counter_of(fact: &Fact) -> (TermId, bool) {
+pub(crate) fn counter_of(fact: &Fact) -> (TermId, bool) {
     (fact.predicate, fact.graph != TermId::DEFAULT_GRAPH)
 }
 
@@ -30,7 +30,7 @@ pub(super) struct FactWriter<'a, 'b> {
 impl FactWriter<'_, '_> {
     /// Writes the facts that the view holds, and their counters.
     pub fn write(mut self, transactions: &Transactions, progress: &mut Progress) -> Result<(), StorageError> {
-        let [by_subject, by_object] = Writes::of(self.ranges, transactions);
+        let [by_subject, by_object] = Writes::of(self.ranges, &progress.frequent, transactions);
         self.batch.reserve_ids((by_subject.len() + by_object.len()) / 2);
         let counts = self.write_all(&by_subject)?;
         self.write_all(&by_object)?;

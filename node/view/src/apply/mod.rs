@@ -20,6 +20,7 @@ mod applier;
 mod bulk;
 mod drafts;
 mod facts;
+mod frequent;
 mod history;
 mod pace;
 mod preparation;
@@ -28,5 +29,6 @@ mod terms;
 mod writes;
 
 pub use applier::{Applied, Applier, ApplyError, ApplyOptions, CHECKPOINT_INDEXES, Run, is_bulk};
+pub(crate) use facts::counter_of;
 pub use history::History;
 pub use pace::Pace;

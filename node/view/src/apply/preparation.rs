@@ -187,7 +187,7 @@ impl Preparation {
         }
         let (mut new, mut present) = (self.store.batch(), self.store.batch());
         let drafts = [self.new.draft.snapshot(), self.present.draft.snapshot()];
-        for all in Writes::of(ranges, &parts) {
+        for all in Writes::of(ranges, &snapshot.progress().frequent, &parts) {
             new.reserve_ids(all.len() / 2);
             let facts = all.facts();
             let [in_store, in_new, in_present] =

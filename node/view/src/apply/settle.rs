@@ -6,7 +6,9 @@
 use super::applier::{Applied, Applier, ApplyError};
 use super::facts::{CountChanges, counter_of, write_counts};
 use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact};
-use crate::storage::{Clear, ClearedGraphs, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Unsettled};
+use crate::storage::{
+    Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Selection, Snapshot, Step, StorageError, Unsettled,
+};
 use beam_segments::{Lifetimes, Order};
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;
@@ -33,6 +35,8 @@ enum Debt {
     ObjectClears(Vec<Clear>),
     /// The facts that this entry has inserted are added to the checksums. Their hashes include its index, which no draft knows.
     Unhashed(LogIndex),
+    /// The facts that some frequent pairs had at an index are subtracted from the checksums of the object space.
+    GivenUp(LogIndex, Frequent),
 }
 
 /// One pass over the facts of a debt.
@@ -62,6 +66,10 @@ impl Sweep {
                 None => vec![by_subject(deleted_by(clears))],
             },
             Debt::ObjectClears(clears) => vec![by_object(deleted_by(clears))],
+            Debt::GivenUp(at, frequent) => {
+                let (all, spaces) = by_object(Lifetimes::at(*at));
+                frequent.pairs().iter().map(|pair| (all.with_frequent().with_prefix(pair), spaces)).collect()
+            }
             Debt::Unhashed(at) => {
                 let inserted = Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL };
                 [by_subject(inserted)].into_iter().chain((!has_all_subjects).then(|| by_object(inserted))).collect()
@@ -94,10 +102,13 @@ impl Sweep {
         match &self.debt {
             Debt::Clears(clears) | Debt::ObjectClears(clears) if !is_cleared(clears, version) => return,
             Debt::Clears(_) => *self.counts.entry(counter_of(&fact)).or_default() -= 1,
-            Debt::ObjectClears(_) | Debt::Unhashed(_) => {}
+            Debt::ObjectClears(_) | Debt::Unhashed(_) | Debt::GivenUp(..) => {}
         }
         let hash = hash_fact(&fact, inserted);
-        for range in self.spaces.iter().filter_map(|space| ranges.find(*space, fact.point(*space))) {
+        let is_only_by_subject =
+            self.spaces.contains(&Space::Subject) && self.snapshot.progress().frequent.has_fact(&fact);
+        let spaces = if is_only_by_subject { &[Space::Subject] } else { self.spaces };
+        for range in spaces.iter().filter_map(|space| ranges.find(*space, fact.point(*space))) {
             self.checksums[range].add(hash);
         }
     }
@@ -124,7 +135,8 @@ impl Applier {
     /// Whether [`Applier::settle`] has work to do now.
     pub fn is_unsettled(&self) -> bool {
         let unsettled = &self.progress.unsettled;
-        self.sweep.is_some() || !unsettled.clears.is_empty() || self.unhashed().is_some() || self.are_objects_due()
+        let has_debt = !unsettled.clears.is_empty() || unsettled.given_up.is_some() || self.unhashed().is_some();
+        self.sweep.is_some() || has_debt || self.are_objects_due() || self.is_search_due()
     }
 
     /// Whether debts must be settled before more entries are applied.
@@ -135,6 +147,9 @@ impl Applier {
 
     /// Goes on with the pass. Does nothing while a large transaction is being applied.
     pub fn settle(&mut self) -> Result<Applied, ApplyError> {
+        if self.bulk.is_none() && self.is_search_due() {
+            self.give_up_frequent()?;
+        }
         if self.bulk.is_none()
             && let Some(mut sweep) = self.sweep.take().or_else(|| self.begin_sweep())
         {
@@ -163,14 +178,20 @@ impl Applier {
     }
 
     fn begin_sweep(&self) -> Option<Sweep> {
+        Some(Sweep::new(self.store.snapshot(), self.next_debt()?, self.has_all_subjects(), &self.ranges))
+    }
+
+    fn next_debt(&self) -> Option<Debt> {
         let unsettled = &self.progress.unsettled;
-        let debt = match self.unhashed() {
+        if let Some((at, frequent)) = unsettled.given_up.clone() {
+            return Some(Debt::GivenUp(at, frequent));
+        }
+        Some(match self.unhashed() {
             _ if self.are_objects_due() => Debt::ObjectClears(unsettled.object_clears.clone()),
             Some(at) if unsettled.clears.first().is_none_or(|clear| at < clear.at) => Debt::Unhashed(at),
             _ if unsettled.clears.is_empty() => return None,
             _ => Debt::Clears(unsettled.clears.clone()),
-        };
-        Some(Sweep::new(self.store.snapshot(), debt, self.has_all_subjects(), &self.ranges))
+        })
     }
 
     fn finish_sweep(&mut self, Sweep { debt, checksums, counts, .. }: Sweep) -> Result<(), ApplyError> {
@@ -179,7 +200,9 @@ impl Applier {
         write_counts(&mut batch, &store.snapshot(), &counts, &mut self.progress)?;
         for (range, facts) in checksums.into_iter().enumerate().filter(|(_, facts)| facts.count > 0) {
             match debt {
-                Debt::Clears(_) | Debt::ObjectClears(_) => self.changes.remove(applied, range, facts),
+                Debt::Clears(_) | Debt::ObjectClears(_) | Debt::GivenUp(..) => {
+                    self.changes.remove(applied, range, facts)
+                }
                 Debt::Unhashed(_) => self.changes.add_all(applied, range, facts),
             }
         }
@@ -193,6 +216,7 @@ impl Applier {
                 unsettled.object_clears.extend(clears.into_iter().filter(|_| !has_all_subjects));
             }
             Debt::ObjectClears(clears) => drop(unsettled.object_clears.drain(..clears.len())),
+            Debt::GivenUp(..) => unsettled.given_up = None,
             Debt::Unhashed(at) => unsettled.unhashed.retain(|unhashed| *unhashed != at),
         }
         if unsettled.is_empty() {

@@ -35,8 +35,9 @@ impl TermWriter {
             let pins = self.pins_of(transaction);
             for (position, (id, point)) in transaction.ids.iter().zip(&transaction.points).enumerate() {
                 if id.is_inline() || !self.held.contains(Space::Term, *point) {
-                    // With its own copy, a view computes with the value in fragments. No reader depends on such a copy.
-                    if id.is_hashed_value()
+                    // With its own copy, a view evaluates expressions on the literal. No reader depends on such a copy.
+                    if id.is_literal()
+                        && !id.is_inline()
                         && batch.lacks_term(id)
                         && let Some(term) = transaction.terms.get(position)
                     {

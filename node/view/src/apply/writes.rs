@@ -1,5 +1,6 @@
 //! Sorts the writes of some transactions by fact, and keeps those that the view holds.
 
+use crate::storage::Frequent;
 use crate::storage::checksums::ChecksumRanges;
 use crate::verdicts::WrittenFacts;
 use beam_engine::id_prefix;
@@ -39,7 +40,7 @@ pub(super) struct Writes {
 
 impl Writes {
     /// Those of facts that the view holds in the subject space, and those of facts that it holds only in the object space.
-    pub fn of(ranges: &ChecksumRanges, transactions: &Transactions) -> [Writes; 2] {
+    pub fn of(ranges: &ChecksumRanges, frequent: &Frequent, transactions: &Transactions) -> [Writes; 2] {
         let facts = transactions.iter().map(|(_, written)| written.deletes.len() + written.inserts.len()).sum();
         let (mut by_subject, mut by_object) = (Vec::with_capacity(facts), Vec::new());
         for (index, transaction) in transactions {
@@ -53,8 +54,10 @@ impl Writes {
                 subject = subject.filter(|(last, _)| *last == fact.subject);
                 let (_, of_subject) =
                     *subject.get_or_insert_with(|| (fact.subject, range(Space::Subject, fact.subject)));
-                let ranges = [of_subject, range(Space::Object, fact.object)];
-                let write = Write { fact: fact.fact(&transaction.ids), ranges, index: *index, insert };
+                let of_object = range(Space::Object, fact.object);
+                let fact = fact.fact(&transaction.ids);
+                let ranges = [of_subject, of_object.filter(|_| !frequent.has_fact(&fact))];
+                let write = Write { fact, ranges, index: *index, insert };
                 match ranges {
                     [Some(_), _] => by_subject.push(write),
                     [None, Some(_)] => by_object.push(write),

@@ -6,7 +6,7 @@
 //! at its version. Live and past versions of a fact are read together, because a version may become past between two
 //! slices. All stored terms are sent: the copy drops those that none of its facts has.
 
-use crate::storage::{Snapshot, StorageError, TermScan};
+use crate::storage::{Frequent, Snapshot, StorageError, TermScan};
 use beam_remote::copy::intervals::{Intervals, contains};
 use beam_segments::Lifetimes;
 use beam_segments::keys::{ID_BYTES, Key, Order};
@@ -36,6 +36,8 @@ pub struct Slice {
     /// All records are at these points.
     points: Range,
     records: Vec<Record>,
+    /// What the records lack. Each complete interval ends with the referrals for that.
+    frequent: Frequent,
 }
 
 /// A version of a fact, or a term.
@@ -77,7 +79,8 @@ impl Slice {
         debug_assert!(records.is_sorted_by_key(|record| record.key.as_ref()), "the keys of a slice do not ascend");
         // Only segments leave out other points, and only those of facts.
         let points = if space != Space::Term && snapshot.has_graph_order() { points } else { Range::ALL };
-        Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, points, records })
+        let frequent = if space == Space::Object { snapshot.progress().frequent.clone() } else { Frequent::default() };
+        Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, points, records, frequent })
     }
 
     /// The requested records. The last chunk of each interval marks the interval as complete.
@@ -111,6 +114,11 @@ impl Slice {
                     chunk.facts.push(CopiedFact { shared: shared as u8, rest, inserted: record.inserted, deleted });
                     previous = key;
                 }
+            }
+            for referral in self.frequent.referrals().filter(|referral| wanted.range.contains(referral.object.point()))
+            {
+                let rest = Bytes::copy_from_slice(Key::live(Order::Opsg, &referral).as_ref());
+                chunk.facts.push(CopiedFact { shared: 0, rest, inserted: LogIndex(0), deleted: None });
             }
             chunk.done = Some(interval);
             chunks.push(chunk);

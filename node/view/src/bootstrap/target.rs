@@ -28,7 +28,10 @@ impl Target for Store {
     }
 
     fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<(), StorageError> {
-        self.ingest(facts.iter().map(|version| (orders(space), version)), &terms)
+        let referrals = facts.iter().filter(|(fact, ..)| fact.is_referral());
+        self.inherit_frequent(&Vec::from_iter(referrals.map(|(fact, ..)| [fact.object, fact.predicate])))?;
+        let versions = facts.iter().filter(|(fact, ..)| !fact.is_referral());
+        self.ingest(versions.map(|version| (orders(space), version)), &terms)
     }
 
     fn has_room(&self) -> bool {

@@ -4,7 +4,7 @@
 //! and the verdict checkpoint. So it also finds rows that are missing, or differ from what was written. It reads in slices, so that
 //! look-ups can run in between.
 
-use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version};
+use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, of_frequent};
 use crate::storage::{
     CheckpointPieces, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Store, StoredFile, TermScan,
 };
@@ -150,7 +150,7 @@ impl Scan {
             },
             Rows::Terms(terms) => {
                 let Some((id, text)) = terms.next().transpose()? else { return Ok(None) };
-                if !id.is_hashed_value() {
+                if !id.is_literal() {
                     self.ranges.find(Space::Term, id.point()).ok_or_else(|| part.outside_ranges())?;
                 }
                 check_term(&id, &text)
@@ -251,6 +251,7 @@ impl Scan {
             past.extend(self.ranges.to_message(order.space(), &found));
         }
         past.extend(self.ranges.to_message(Space::Term, &self.missing_terms));
+        past.extend(of_frequent(&self.snapshot.progress().frequent));
         ScanReport { past, oldest: self.snapshot.progress().oldest, records: self.records }
     }
 }

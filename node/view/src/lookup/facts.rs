@@ -4,7 +4,7 @@ use super::plan::Plan;
 use super::row_cache::{CachedFacts, RowCache};
 use super::shared::SharedState;
 use super::version::{At, LookupError, check_version, facts_at};
-use crate::storage::{Selection, Snapshot, StorageError, Store, Versions};
+use crate::storage::{Frequent, Selection, Snapshot, StorageError, Store, Versions};
 use crate::verdicts::WriteHistory;
 use beam_segments::Order;
 use beam_wire::env::Size;
@@ -63,6 +63,8 @@ pub struct Lookup {
     found: u64,
     /// Patterns that were answered by counters.
     counted: Vec<(u32, u64)>,
+    /// The referrals for the patterns that match facts of frequent objects.
+    referrals: Vec<(u32, Fact)>,
 }
 
 /// The facts of the version that may match a pattern, in the order of its plan.
@@ -95,6 +97,7 @@ impl Lookup {
         plans.sort_by(|a, b| a.prefix.cmp(&b.prefix));
         plans.reverse();
         Ok(Lookup {
+            referrals: referrals(&progress.frequent, request),
             snapshot,
             index,
             // Read after the snapshot was taken, so that all writes of the snapshot are included.
@@ -121,6 +124,12 @@ impl Lookup {
     /// facts.
     pub fn count(store: &Store, shared: &SharedState, request: &Request<'_>) -> Result<Lookup, LookupError> {
         let mut lookup = Lookup::open(store, shared, request)?;
+        // A frequent object is taken to reach the limit.
+        for (number, _) in std::mem::take(&mut lookup.referrals) {
+            lookup
+                .counted
+                .extend(lookup.plans.extract_if(.., |plan| plan.number == number).map(|_| (number, request.limit)));
+        }
         if lookup.space == Space::Subject
             && lookup.range.is_none()
             && lookup.snapshot.progress().unsettled.are_counted()
@@ -137,6 +146,8 @@ impl Lookup {
     /// Finds more facts. Any slice may be empty.
     pub fn slice(&mut self) -> Result<Slice, LookupError> {
         let mut slice = Slice { counts: std::mem::take(&mut self.counted), ..Slice::default() };
+        let kept = self.referrals.len().saturating_sub(self.snapshot.sizes().get(Size::ReplyFacts));
+        slice.facts = self.referrals.split_off(kept);
         for _ in 0..SLICE_KEYS {
             if self.snapshot.sizes().is_reached(Size::ReplyFacts, slice.facts.len()) {
                 break;
@@ -189,7 +200,8 @@ impl Lookup {
         let from_page = |selection: Selection, order: Order| {
             self.from.map_or(selection, |from| selection.beginning_at(order.arrange(&from)))
         };
-        let is_cacheable = self.from.is_none() && !prefix.is_empty();
+        let is_frequent = |object| order == Order::Opsg && self.snapshot.progress().frequent.has_object(object);
+        let is_cacheable = self.from.is_none() && prefix.first().is_some_and(|first| !is_frequent(first));
         if let Some(cached) = self.cached(plan).filter(|_| is_cacheable) {
             return Ok(Candidates::Listed(cached, 0));
         }
@@ -232,4 +244,15 @@ impl Lookup {
         self.last_point = Some((term, point));
         range.contains(point)
     }
+}
+
+/// Each with the position of its pattern. They come first, and do not count against the limit.
+fn referrals(frequent: &Frequent, request: &Request<'_>) -> Vec<(u32, Fact)> {
+    let mut found = Vec::new();
+    for referral in frequent.referrals().filter(|_| request.space == Space::Object) {
+        let matching = (0..).zip(request.patterns).filter(|(_, pattern)| pattern.referred(&referral).is_some());
+        let in_range = matching.filter(|_| request.range.contains(referral.object.point()));
+        found.extend(in_range.map(|(number, _)| (number, referral)));
+    }
+    found
 }

@@ -6,8 +6,8 @@
 use crate::integrity::Scan;
 use crate::serve::service::{CurrentService, ViewService};
 use crate::status::SharedStatus;
-use crate::storage::StorageError;
-use crate::storage::checksums::{ChecksumsAt, Unavailable};
+use crate::storage::checksums::{ChecksumsAt, Unavailable, of_frequent};
+use crate::storage::{Frequent, StorageError};
 use beam_control::verify::newer_half;
 use beam_wire::env::Env;
 use beam_wire::message::view::{ScanReport, ViewState, ViewVerify, ViewVerifyReply};
@@ -50,9 +50,10 @@ impl ViewService {
         self.wait_for(at, patience).await?;
         self.wait_until_judged(at, patience).await?;
         self.settled(patience).await?;
-        let ChecksumsAt { ranges, verdicts } = self.checksums(at.index)?;
+        let frequent = self.store.progress().frequent;
+        let ChecksumsAt { ranges, verdicts } = self.checksums(at.index, &frequent)?;
         let of_space = |space| self.shared.checksums().ranges().to_message(space, &ranges);
-        let sums = [Space::Subject, Space::Object].map(of_space).concat();
+        let sums = [of_space(Space::Subject), of_space(Space::Object), of_frequent(&frequent)].concat();
         Ok(ViewVerifyReply { sums, verdicts, scanned: None })
     }
 
@@ -69,8 +70,13 @@ impl ViewService {
         Ok(())
     }
 
-    fn checksums(&self, index: LogIndex) -> Result<ChecksumsAt, CallError> {
-        self.shared.checksums().as_of(index).map_err(|why| match why {
+    /// `frequent` is what the caller has read before. Further pairs change the checksums without another index.
+    fn checksums(&self, index: LogIndex, frequent: &Frequent) -> Result<ChecksumsAt, CallError> {
+        let mut checksums = self.shared.checksums().as_of(index);
+        if self.store.progress().frequent != *frequent {
+            checksums = Err(Unavailable::Unsettled);
+        }
+        checksums.map_err(|why| match why {
             Unavailable::NotApplied | Unavailable::Unsettled => {
                 CallError::elsewhere(Code::Ahead, format!("this view has not judged entry {index} yet"))
             }
@@ -125,7 +131,7 @@ impl ViewService {
             }
             let index = progress.applied;
             self.status.judged(&self.env, index, None).await?;
-            match self.checksums(index) {
+            match self.checksums(index, &progress.frequent) {
                 Ok(applied) => return Ok((scan, applied)),
                 Err(error) if attempts == ATTEMPTS => return Err(error),
                 Err(_) => attempts += 1,

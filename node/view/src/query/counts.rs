@@ -3,15 +3,21 @@
 //! A view has two counters for each predicate: of the default graph, and of all named graphs. They do not show how many triples are in
 //! several graphs, nor how many facts are settings. These numbers are found by reading the facts of one predicate, and are remembered
 //! until the write history shows a write of that predicate.
+//!
+//! Beside steady writes, a view is nearly always a few entries ahead of a query. Their changes are taken back from the counters.
 
+use super::changes::{Searched, between};
 use super::{Result, ViewData, facts};
+use crate::apply::counter_of;
 use beam_engine::{ALL_ID_PREFIXES, Graphs, Ids, Read};
+use beam_segments::Order;
 use beam_wire::command::AccessPath;
 use beam_wire::settings::RESERVED;
 use beam_wire::{LogIndex, TermId, codec};
 use foldhash::HashMap;
 use futures::TryStreamExt;
 use futures::future::{BoxFuture, FutureExt};
+use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard};
 
 /// Remembered counts take about 100 bytes each.
@@ -19,6 +25,11 @@ const COUNTS_MAX: usize = 1 << 16;
 /// Counting lets other work run after so many facts. An item or a predicate counts as at least `STEP_FACTS`.
 const PAUSE_FACTS: usize = 1 << 16;
 const STEP_FACTS: usize = 256;
+/// The search for corrections has no pause, and ends after so many steps.
+const CORRECTION_STEPS_MAX: u64 = 512;
+
+/// What must be added to each counter.
+pub type Corrections = HashMap<(TermId, bool), i64>;
 
 /// The counts that were found by reading, each with the index of its version.
 #[derive(Default)]
@@ -33,7 +44,33 @@ impl Counts {
     }
 }
 
-/// None if the counters are not those of the version, or would not help.
+/// None if the version is too far behind the snapshot.
+fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
+    let mut corrections = Corrections::default();
+    if data.is_newest() {
+        return Ok(Some(corrections));
+    }
+
+    let searched = Searched { order: Order::Spog, prefix: &[], has_layer: &|_| true };
+    let indexes = [data.at.index, data.snapshot.progress().applied];
+    let Some([inserted, deleted]) = data.checked(between(&data.snapshot, searched, indexes, CORRECTION_STEPS_MAX))?
+    else {
+        return Ok(None);
+    };
+    for (facts, change) in [(inserted, -1), (deleted, 1)] {
+        facts.iter().for_each(|fact| *corrections.entry(counter_of(fact)).or_default() += change);
+    }
+    Ok(Some(corrections))
+}
+
+/// After a [count], the predicates that may have facts at the version, ascending.
+pub fn predicates(data: &ViewData) -> Vec<TermId> {
+    let corrected = data.corrections.get().into_iter().flatten().flatten().flat_map(Corrections::keys).copied();
+    let counters = data.snapshot.counters().map(|(counter, _)| counter).chain(corrected);
+    Vec::from_iter(BTreeSet::from_iter(counters.map(|(predicate, _)| predicate)))
+}
+
+/// None if the counters of the version are unknown, or would not help.
 pub fn count<'a>(
     data: &'a ViewData,
     ids: &'a Ids<'a>,
@@ -46,22 +83,28 @@ pub fn count<'a>(
     if graphs.listed().is_some_and(|listed| !listed.contains(&TermId::DEFAULT_GRAPH)) && predicate.is_none() {
         return None;
     }
-    let is_whole = data.is_newest() && data.has_all_subjects() && data.id_range == ALL_ID_PREFIXES;
+    let is_whole =
+        data.snapshot.progress().unsettled.are_counted() && data.has_all_subjects() && data.id_range == ALL_ID_PREFIXES;
     if !is_whole || !(is_default || is_merged || graphs.listed().is_none()) {
         return None;
     }
+    let corrections = match data.corrections.get_or_init(|| corrections(data)) {
+        Ok(corrections) => corrections.as_ref()?,
+        Err(error) => return Some(std::future::ready(Err(error.clone())).boxed()),
+    };
+
     let hash = blake3::hash(&codec::encode(&(graphs.ids(), is_merged)));
-    let mut counting = Counting { data, ids, graphs, is_default, is_merged, hash, worked: 0 };
+    let mut counting = Counting { data, ids, corrections, graphs, is_default, is_merged, hash, worked: 0 };
     let counted = async move {
         let Some(predicate) = predicate else { return counting.all().await };
-        let counter = |named| data.snapshot.count(&predicate, named);
-        counting.of_predicate(predicate, counter(false), counter(true)).await
+        counting.of_predicate(predicate).await
     };
     Some(counted.boxed())
 }
 
 struct Counting<'a> {
     data: &'a ViewData,
+    corrections: &'a Corrections,
     ids: &'a Ids<'a>,
     graphs: &'a Graphs,
     is_default: bool,
@@ -77,20 +120,18 @@ impl Counting<'_> {
         if let Some(count) = self.remembered(None, &[AccessPath::Everything]) {
             return Ok(count);
         }
-        let counters: Vec<_> = self.data.snapshot.counters().collect();
-        let (mut sum, mut rest) = (0, &counters[..]);
-        while let Some(((predicate, _), _)) = rest.first() {
-            let own;
-            (own, rest) = rest.split_at(rest.iter().take_while(|((of, _), _)| of == predicate).count());
-            let [in_default, in_named] =
-                [false, true].map(|named| own.iter().find(|((_, of), _)| *of == named).map_or(0, |(_, count)| *count));
-            sum += self.of_predicate(*predicate, in_default, in_named).await?;
+        let mut sum = 0;
+        for predicate in predicates(self.data) {
+            sum += self.of_predicate(predicate).await?;
         }
         Ok(self.remember(None, sum))
     }
 
-    /// `in_default` and `in_named` are the counters of the predicate.
-    async fn of_predicate(&mut self, predicate: TermId, in_default: u64, in_named: u64) -> Result<u64> {
+    async fn of_predicate(&mut self, predicate: TermId) -> Result<u64> {
+        let [in_default, in_named] = [false, true].map(|named| {
+            let correction = self.corrections.get(&(predicate, named)).copied().unwrap_or(0);
+            self.data.snapshot.count(&predicate, named).saturating_add_signed(correction)
+        });
         let in_default = if self.graphs.contains(&TermId::DEFAULT_GRAPH) { in_default } else { 0 };
         if self.is_default || in_named == 0 {
             return Ok(in_default);

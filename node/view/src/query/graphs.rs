@@ -49,16 +49,16 @@ pub struct Picker {
     given: [bool; 3],
     /// With 0 for what is not given.
     keys: HashSet<[Id; 3]>,
-    /// The terms of the keys, once a fact outside the base has come.
+    /// The terms of the keys, once a fact without ids has come.
     key_terms: HashSet<[TermId; 3]>,
     /// None unless graphs are merged.
     picked: Option<Triples>,
 }
 
-/// A set of triples. Each is in the first field if the base has all of its terms.
+/// A set of triples. Each is in the first field if all of its terms have ids.
 #[derive(Default)]
 struct Triples {
-    by_local_ids: HashSet<[Id; 3]>,
+    by_ids: HashSet<[Id; 3]>,
     by_terms: HashSet<[TermId; 3]>,
 }
 
@@ -98,7 +98,7 @@ impl Picker {
             let triple = [0, 1, 2].map(|place| facts[place][*row]);
             let key = only_given(self.given, triple, 0);
             only_key.map_or_else(|| self.keys.contains(&key), |only| only == key)
-                && self.picked.as_mut().is_none_or(|picked| picked.by_local_ids.insert(triple))
+                && self.picked.as_mut().is_none_or(|picked| picked.by_ids.insert(triple))
         };
         let rows: Vec<usize> = (0..facts[0].len()).filter(is_picked).collect();
         facts.map(|column| rows.iter().map(|row| column[*row]).collect())
@@ -110,9 +110,9 @@ impl Picker {
             return Ok(false);
         }
         let Some(picked) = &mut self.picked else { return Ok(true) };
-        Ok(match data.checked(data.base().map_or(Ok(None), |base| base.local_ids(&triple)))? {
-            Some(ids) => picked.by_local_ids.insert([ids[0], ids[1], ids[2]]),
-            None => picked.by_terms.insert(triple),
+        Ok(match data.checked(data.numbering.search(&triple))?[..] {
+            [Some(subject), Some(predicate), Some(object)] => picked.by_ids.insert([subject, predicate, object]),
+            _ => picked.by_terms.insert(triple),
         })
     }
 }

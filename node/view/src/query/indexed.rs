@@ -1,129 +1,251 @@
-//! Offers the adjacency lists of the base to a query, with the keys whose lists are not those of its version.
+//! Makes adjacency lists, and keeps them for all queries while the view takes writes.
+//!
+//! The lists of a property are those of one version, and cover the first layers, which have nearly all its facts and
+//! rarely change. A query gets two corrections with them: the triples of the other layers, and the keys whose facts in
+//! the first layers were deleted or inserted between the two versions. The lists are made again once those keys have
+//! cost as much as that would.
+//!
+//! If the lists of all keys are too large for the cache, one scan makes those of many keys, for one use.
 
-use super::{Result, ViewData};
-use crate::storage::{Layer, Selection};
+use super::ViewData;
+use super::changes::{Searched, between};
+use super::facts::Reader;
+use super::route::Route;
+use crate::storage::StorageError;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Dictionary, Id, Indexed, ListScan, Property};
-use beam_segments::{Edges, Lifetimes, Order, Segment};
+use beam_engine::{Facts, Id, Indexed, ListScan, Property};
+use beam_segments::{Adjacency, Order, Table};
 use beam_wire::command::AccessPath;
-use beam_wire::{LogIndex, TermId};
-use foldhash::HashMap;
+use beam_wire::{LogIndex, Space, TermId, codec};
 use futures::stream::BoxStream;
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::ops::Range;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
+use xxhash_rust::xxh3::xxh3_128;
 
-/// Reading this many changed rows is assumed to take as long as finding one key without the lists.
-const CHANGED_PER_KEY: usize = 8;
-const CHANGED_MAX: usize = 1 << 18;
+type Result<T> = std::result::Result<T, StorageError>;
 
-/// The pages in a step of a scan, which take about a millisecond.
-const SCANNED_PAGES: usize = 256;
+/// Decoding this many rows is assumed to take as long as finding one key in a page.
+const ROWS_PER_KEY: u64 = 128;
+/// The layers that lists do not cover have at most this fraction of their rows.
+const UNCOVERED_ONE_IN: u64 = 256;
+/// Lists are made without a pause, so from at most so many rows: a fraction of a second.
+const ROWS_MAX: u64 = 1 << 24;
+/// So many changed keys are tolerated, however short the lists are.
+const CHANGED_MIN: u64 = 4;
 
-/// The changes of so many predicates are remembered, if they are so few: 4 MiB in all.
-const KNOWN_PREDICATES_MAX: usize = 256;
-const KNOWN_CHANGES_MAX: usize = 512;
+/// The lists of one property.
+struct Cached {
+    adjacency: Arc<Adjacency>,
+    /// The number of the layers that it covers, and the lineage of the last one.
+    layers: usize,
+    lineage: u128,
+    /// The rows that were read for it.
+    rows: u64,
+    changes: Mutex<Changes>,
+}
 
-/// The changes that queries have read, by predicate. Each deleted row takes a page to read, which is much for a small query.
-#[derive(Default)]
-pub struct KnownChanges(Mutex<HashMap<TermId, Arc<Changes>>>);
-
-/// The facts of a predicate that a version and its base do not have in common.
 struct Changes {
-    base: Weak<Segment>,
-    at: LogIndex,
-    /// The subject and the object of each.
-    ends: Vec<[TermId; 2]>,
+    /// At all versions from the first to the last of these, only the lists of `keys` differ.
+    versions: [LogIndex; 2],
+    keys: Vec<Id>,
+    /// What the corrections have cost all queries so far, in rows.
+    spent: u64,
 }
 
-impl KnownChanges {
-    fn lock(&self) -> MutexGuard<'_, HashMap<TermId, Arc<Changes>>> {
-        self.0.lock().expect("no holder panics")
-    }
-}
+/// The keys that all queries have had to find in pages since the lists of a property were last made.
+#[derive(Default)]
+struct Demand(AtomicUsize);
 
+/// See [`Data::indexed`](beam_engine::Data::indexed).
 pub fn indexed(data: &ViewData, property: Property<'_>, keys: usize) -> Result<Option<Indexed>> {
-    let Some((base, edges)) = edges(data, property)? else { return Ok(None) };
-    let adjacency = data.checked(base.segment().adjacency(edges, keys))?;
-    let Some(adjacency) = adjacency.filter(|lists| lists.inserted <= data.at.index.0) else { return Ok(None) };
-    let Some(changed) = changed_keys(data, base, property, keys)? else { return Ok(None) };
-    Ok(Some(Indexed { adjacency, changed, subjects: data.subjects()? }))
+    let property = Property { object: None, ..property };
+    let Some(lists) = Lists::of(data, property)? else { return Ok(None) };
+    let cache = data.numbering.layers[0].segment();
+    let name =
+        xxh3_128(&codec::encode(&(lists.predicate, property.graphs.ids(), property.inverse, property.by_object)));
+    if let Some(cached) = cache.derived::<Cached>(name)
+        && let Some(indexed) = lists.corrected(&cached, keys)?
+    {
+        return Ok(Some(indexed));
+    }
+
+    let demand = cache.derived::<Demand>(name).unwrap_or_default();
+    let all_keys = demand.0.load(Relaxed).saturating_add(keys);
+    let built = lists.build(all_keys, cache.derived_bytes_max())?;
+    demand.0.store(if built.is_some() { 0 } else { all_keys }, Relaxed);
+    cache.keep_derived(name, demand, size_of::<Demand>());
+
+    let Some(cached) = built.map(Arc::new) else { return Ok(None) };
+    cache.keep_derived(name, cached.clone(), cached.adjacency.bytes());
+    lists.corrected(&cached, keys)
 }
 
-pub fn scan<'a>(data: &'a ViewData, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
+/// See [`Data::scan_lists`](beam_engine::Data::scan_lists).
+pub fn scan<'a>(data: &'a ViewData, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, super::Result<ListScan>> {
     Box::pin(try_fn_stream(move |out| async move {
-        let Some((base, edges)) = edges(data, property)? else { return Ok(()) };
-        let Some(mut scan) = data.checked(base.segment().scan_adjacency(edges, property.object, keys))? else {
+        let Some(lists) = data.checked(Lists::of(data, property))? else { return Ok(()) };
+        let layers = 0..data.numbering.layers.len();
+        if !lists.is_worth_scan(data.checked(lists.rows_in(layers.clone()))?.iter().sum(), keys.len()) {
             return Ok(());
-        };
-        let Some(changed) = changed_keys(data, base, property, keys.len())? else { return Ok(()) };
-        for page in 0.. {
-            let has_more = data.checked(scan.read_page())?;
-            if page % SCANNED_PAGES == 0 || !has_more {
-                out.emit(ListScan::Unfinished { bytes: scan.bytes() }).await;
-            }
-            if !has_more {
-                break;
-            }
         }
-        let adjacency = Arc::new(scan.finish());
-        if adjacency.inserted <= data.at.index.0 {
-            out.emit(ListScan::Finished(Indexed { adjacency, changed, subjects: data.subjects()? })).await;
+        let ids = data.numbering.ids();
+        let mut wanted = vec![0u64; ids.div_ceil(64) as usize];
+        keys.iter().filter(|key| **key < ids).for_each(|key| wanted[*key as usize / 64] |= 1 << (key % 64));
+
+        let mut reader = Reader::new(data, &lists.route, layers);
+        let mut found: (Vec<Id>, Vec<Id>) = Default::default();
+        while let Some(page) = data.checked(reader.next_page())? {
+            let [keys, values] = lists.pairs(page);
+            // In a loop of their own, the processor waits for many bits at once.
+            let are_wanted = Vec::from_iter(keys.iter().map(|key| wanted[*key as usize / 64] >> (key % 64) & 1 == 1));
+            found.extend((0..keys.len()).filter(|row| are_wanted[*row]).map(|row| (keys[row], values[row])));
+            // Each triple has its two ids, the number of its list, and a value and a start in the lists.
+            out.emit(ListScan::Unfinished { bytes: 5 * size_of_val(&*found.0) + ids as usize / 4 }).await;
         }
+        let adjacency = Arc::new(Adjacency::new(&found.0, &found.1));
+        let centres = data.checked(data.centre_ids())?;
+        out.emit(ListScan::Finished(Indexed { adjacency, added: Default::default(), changed: Vec::new(), centres }))
+            .await;
         Ok(())
     }))
 }
 
-/// The base, and its rows of a property without those of cleared graphs. None if lists cannot serve.
-fn edges<'a>(data: &'a ViewData, property: Property<'_>) -> Result<Option<(&'a Layer, Edges)>> {
-    let Property { predicate, graphs, inverse, .. } = property;
-    let Some(base) = data.base.as_ref().filter(|_| data.has_all_subjects()) else { return Ok(None) };
-    let deletions = data.snapshot.deletions(base, Order::Posg);
-    let Some(cleared) = deletions.cleared_graphs(data.at.index).filter(|_| predicate < data.ids()) else {
-        return Ok(None);
-    };
-    let mut edges =
-        Edges { predicate, graphs: data.graph_ids(graphs)?, in_other_graphs: graphs.listed().is_none(), inverse };
-    for graph in cleared {
-        match (edges.graphs.binary_search(&graph), edges.in_other_graphs) {
-            (Err(position), true) => edges.graphs.insert(position, graph),
-            (Ok(position), false) => drop(edges.graphs.remove(position)),
-            _ => {}
-        }
-    }
-    Ok((edges.in_other_graphs || !edges.graphs.is_empty()).then_some((base, edges)))
+/// The lists that a query asks for.
+struct Lists<'a> {
+    data: &'a ViewData,
+    route: Route<'a>,
+    predicate: TermId,
+    inverse: bool,
 }
 
-/// The keys whose lists are out of date. None if reading them does not pay for so many keys.
-fn changed_keys(data: &ViewData, base: &Layer, property: Property<'_>, keys: usize) -> Result<Option<Vec<TermId>>> {
-    let changes = changes(data, base, data.term_id(property.predicate)?, CHANGED_MAX.min(keys * CHANGED_PER_KEY))?;
-    Ok(changes.map(|changes| changes.ends.iter().map(|ends| ends[usize::from(property.inverse)]).collect()))
+impl<'a> Lists<'a> {
+    /// None if lists cannot serve.
+    fn of(data: &'a ViewData, property: Property<'a>) -> Result<Option<Lists<'a>>> {
+        let is_whole = data.range.is_none() && data.space != Some(Space::Object) && !data.numbering.has_rest;
+        let Some((segment, local)) = data.numbering.place(property.predicate).filter(|_| is_whole) else {
+            return Ok(None);
+        };
+        let predicate = segment.term_id(local)?;
+        Ok(Some(Lists { data, route: Route::of_property(property), predicate, inverse: property.inverse }))
+    }
+
+    /// None unless they fit into so many bytes, and are worth making for so many keys.
+    fn build(&self, keys: usize, bytes_max: usize) -> Result<Option<Cached>> {
+        let ViewData { numbering, snapshot, at, .. } = self.data;
+        let by_layer = self.rows_in(0..numbering.layers.len())?;
+        let rows: u64 = by_layer.iter().sum();
+        // A predicate has about as many facts in the object space as in the subject space.
+        let facts = rows.min(snapshot.count(&self.predicate, false) + snapshot.count(&self.predicate, true));
+        let fits = 8 * facts + u64::from(numbering.ids()) / 4 <= bytes_max as u64;
+        if !fits || rows > ROWS_MAX || !self.is_worth_scan(rows, keys) {
+            return Ok(None);
+        }
+
+        let leaves_few = |layers: &usize| by_layer[*layers..].iter().sum::<u64>() <= uncovered_max(rows);
+        let layers = (1..=by_layer.len()).find(leaves_few).expect("all layers leave nothing");
+        let [keys, values] = self.read(0..layers)?;
+        Ok(Some(Cached {
+            adjacency: Arc::new(Adjacency::new(&keys, &values)),
+            layers,
+            lineage: numbering.layers[layers - 1].lineage,
+            rows,
+            changes: Mutex::new(Changes { versions: [at.index; 2], keys: Vec::new(), spent: 0 }),
+        }))
+    }
+
+    /// The lists with their corrections; none if these are not possible, or do not pay for so many keys.
+    fn corrected(&self, cached: &Cached, keys: usize) -> Result<Option<Indexed>> {
+        let layers = &self.data.numbering.layers;
+        if layers.get(cached.layers - 1).is_none_or(|last| last.lineage != cached.lineage) {
+            return Ok(None);
+        }
+        let others = cached.layers..layers.len();
+        let uncovered: u64 = self.rows_in(others.clone())?.iter().sum();
+        let work_max = (keys as u64).saturating_mul(ROWS_PER_KEY);
+        if uncovered > work_max.min(2 * uncovered_max(cached.rows)) {
+            return Ok(None);
+        }
+
+        let mut changes = cached.changes.lock().expect("no holder panics");
+        let is_worn = changes.spent > cached.rows && self.is_worth_scan(cached.rows, keys);
+        let steps_max = (work_max.min(cached.rows) / ROWS_PER_KEY).max(CHANGED_MIN);
+        if is_worn || !self.catch_up(&mut changes, cached.layers, steps_max)? {
+            return Ok(None);
+        }
+        changes.spent += changes.keys.len().min(keys) as u64 * ROWS_PER_KEY;
+        let changed = changes.keys.clone();
+        drop(changes);
+
+        let [keys, values] = self.read(others)?;
+        let Adjacency { keys: ranks, lists } = &*cached.adjacency;
+        let numbers = ranks.find(&keys);
+        // With merged graphs, a triple may be in both.
+        let is_new = |row: &usize| lists.get(numbers[*row]).binary_search(&values[*row]).is_err();
+        let added = (0..keys.len()).filter(is_new).map(|row| [keys[row], values[row]]).collect();
+        Ok(Some(Indexed { adjacency: cached.adjacency.clone(), added, changed, centres: self.data.centre_ids()? }))
+    }
+
+    /// Extends the changes of so many first layers to the query's version. Returns false if that takes too many steps.
+    fn catch_up(&self, changes: &mut Changes, layers: usize, steps_max: u64) -> Result<bool> {
+        let ViewData { numbering, snapshot, at, .. } = self.data;
+        let [first, last] = changes.versions;
+        let nearest = at.index.clamp(first, last);
+        let mut terms = Vec::new();
+        if !self.data.is_unchanged(nearest, || AccessPath::Predicate(self.predicate).hash()) {
+            let (after, until) = (nearest.min(at.index), nearest.max(at.index));
+            if until > snapshot.progress().applied {
+                // The lists are newer than anything that the snapshot knows.
+                return Ok(false);
+            }
+
+            let prefix = if self.route.order == Order::Posg { &[self.predicate][..] } else { &[] };
+            let has_layer = &|layer: &_| numbering.position(layer).is_some_and(|position| position < layers);
+            let searched = Searched { order: self.route.order, prefix, has_layer };
+            let Some(changed) = between(snapshot, searched, [after, until], steps_max)? else { return Ok(false) };
+            let own = changed.iter().flatten().filter(|fact| fact.predicate == self.predicate);
+            terms.extend(own.map(|fact| if self.inverse { fact.object } else { fact.subject }));
+        }
+        changes.keys.extend(numbering.search(&terms)?.into_iter().flatten());
+        changes.keys.sort_unstable();
+        changes.keys.dedup();
+        changes.versions = [first.min(at.index), last.max(at.index)];
+        Ok(true)
+    }
+
+    /// The rows that a scan would read in each of some layers.
+    fn rows_in(&self, layers: Range<usize>) -> Result<Vec<u64>> {
+        let Route { order, keys, length, .. } = &self.route;
+        let prefix = self.data.numbering.term_ids(&keys[0][..*length])?;
+        let mut rows = Vec::new();
+        for layer in &self.data.numbering.layers[layers] {
+            let count = |ids: [u32; 4]| layer.segment().count(Table::Live(*order), &ids[..*length]);
+            rows.push(layer.segment().local_ids(&prefix)?.map_or(Ok(0), count)?);
+        }
+        Ok(rows)
+    }
+
+    fn is_worth_scan(&self, rows: u64, keys: usize) -> bool {
+        rows + u64::from(self.data.numbering.ids()) / 256 <= (keys as u64).saturating_mul(ROWS_PER_KEY)
+    }
+
+    /// The keys and the values of the triples in some layers.
+    fn read(&self, layers: Range<usize>) -> Result<[Vec<Id>; 2]> {
+        let mut reader = Reader::new(self.data, &self.route, layers);
+        let mut all = [Vec::new(), Vec::new()];
+        while let Some(page) = reader.next_page()? {
+            all.iter_mut().zip(self.pairs(page)).for_each(|(all, more)| all.extend(more));
+        }
+        Ok(all)
+    }
+
+    fn pairs(&self, [subjects, _, objects, _]: Facts) -> [Vec<Id>; 2] {
+        if self.inverse { [objects, subjects] } else { [subjects, objects] }
+    }
 }
 
-/// None if they are more than `most`.
-fn changes(data: &ViewData, base: &Layer, predicate: TermId, most: usize) -> Result<Option<Arc<Changes>>> {
-    let (known, at, segment) = (&data.service.known_changes, data.at.index, Arc::downgrade(base.segment()));
-    let is_current = |changes: &Arc<Changes>| {
-        changes.base.ptr_eq(&segment) && data.is_unchanged(changes.at, || AccessPath::Predicate(predicate).hash())
-    };
-    if let Some(changes) = known.lock().get(&predicate).cloned().filter(is_current) {
-        return Ok(Some(changes).filter(|changes| changes.ends.len() <= most));
-    }
-    let deleted = Selection::of(Order::Posg, Lifetimes::deleted_between(LogIndex(0), at)).with_prefix(&[predicate]);
-    let deleted = data.checked(data.snapshot.tombstoned(base, &deleted))?;
-    let elsewhere =
-        data.checked(data.snapshot.versions_beside(Some(base), &data.selection(Order::Posg, &[predicate])))?;
-    let ends =
-        deleted.chain(elsewhere).take(most + 1).map(|version| version.map(|(fact, ..)| [fact.subject, fact.object]));
-    let ends: Vec<_> = data.checked(ends.collect::<std::result::Result<_, _>>())?;
-    if ends.len() > most {
-        return Ok(None);
-    }
-    let changes = Arc::new(Changes { base: segment, at, ends });
-    if changes.ends.len() <= KNOWN_CHANGES_MAX {
-        let mut known = known.lock();
-        if known.len() >= KNOWN_PREDICATES_MAX {
-            known.clear();
-        }
-        known.insert(predicate, changes.clone());
-    }
-    Ok(Some(changes))
+/// The rows that lists of so many rows may leave to the corrections. Short lists leave a larger fraction.
+fn uncovered_max(rows: u64) -> u64 {
+    (rows / UNCOVERED_ONE_IN).max(rows.isqrt())
 }

@@ -67,7 +67,7 @@ fn of_layer(
     while read < pages && data.checked(layer.step(&mut add))? {
         read += 1;
     }
-    if !data.base().is_some_and(|base| Arc::ptr_eq(base, &segment)) {
+    if !data.numbering.layers.first().is_some_and(|first| Arc::ptr_eq(first.segment(), &segment)) {
         sizes.graphs = ids.number(data.checked(segment.term_ids(&sizes.graphs))?)?;
     }
     Ok((read > 0).then_some(sizes))

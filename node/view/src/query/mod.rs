@@ -1,43 +1,48 @@
 //! A view's side of the query engine: one version of its facts as columns of ids.
 //!
-//! The ids are the local ids of the *base*: the layer with the most live facts. Its columns are used as they are. Rows of
-//! other layers and past versions are returned by their terms ([`facts`]).
+//! All layers share one [`numbering`], so the engine does not notice how many there are. A read takes a [`route`] through
+//! the [`table`] of each, and joins use [adjacency lists](indexed) that span them.
 
+mod changes;
 mod counts;
 mod facts;
 mod graphs;
 mod indexed;
 mod list;
+mod numbering;
 mod objects;
 mod route;
 mod search;
 mod setting;
 mod statistics;
+mod table;
 mod value_orders;
 
 pub use counts::Counts;
-pub use indexed::KnownChanges;
+
 pub use setting::LastSettings;
 pub use statistics::Statistics;
 
 use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
-use crate::storage::{Layer, Selection, Snapshot, StorageError};
-use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, GraphSizes, Graphs, Id, Ids, Indexed, Read};
+use crate::storage::{Frequent, Selection, Snapshot, StorageError};
+use beam_engine::{
+    ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, GraphSizes, Graphs, Id, IdSet, Ids, Indexed, Read, centres_of,
+};
 use beam_engine::{FactPage, IdRange, KeyTerms, ListScan, Property, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
 use beam_wire::message::search::{Search, SearchReply};
-use beam_wire::settings::RESERVED;
 use beam_wire::settings::TextIndex;
 use beam_wire::{CallError, LogIndex, Range, Space, TermId, Version};
 use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::BoxStream;
+use numbering::Numbering;
+use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::OnceLock;
 
-/// Terms that are read together.
-const TERMS_TOGETHER: usize = 32;
 /// The number of graphs that a read of all graphs may leave out.
 const LEFT_OUT_MAX: usize = 3;
 /// A query derives at most one page of digests for so many terms that it needs, and so many pages without a pause.
@@ -50,14 +55,16 @@ type Result<T> = std::result::Result<T, QueryError>;
 pub struct ViewData {
     service: ViewService,
     snapshot: Snapshot,
-    base: Option<Layer>,
+    numbering: Numbering,
     at: Version,
-    /// The only space that a fragment reads.
+    /// The space that a fragment reads, apart from its incoming patterns.
     space: Option<Space>,
     /// Only facts at these points of that space; none if the view holds no others.
     range: Option<Range>,
-    /// Only subjects of this id range.
+    /// Only centres of this id range.
     id_range: std::ops::Range<u64>,
+    /// What its counters differ by from those of the snapshot, once that was needed.
+    corrections: OnceLock<Result<Option<counts::Corrections>>>,
 }
 
 impl ViewData {
@@ -66,14 +73,28 @@ impl ViewData {
         let snapshot = service.store.snapshot();
         let progress = snapshot.progress();
         check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
-        let base = snapshot.base().cloned();
-        Ok(ViewData { service, snapshot, base, at, space: None, range: None, id_range: ALL_ID_PREFIXES })
+        let numbering = Numbering::of(&snapshot);
+        Ok(ViewData {
+            service,
+            snapshot,
+            numbering,
+            at,
+            space: None,
+            range: None,
+            id_range: ALL_ID_PREFIXES,
+            corrections: OnceLock::new(),
+        })
     }
 
-    /// Only the facts of a range of a space, and with the subjects of an id range.
-    pub fn only(self, space: Space, range: Range, [from, to]: [u64; 2]) -> ViewData {
-        let range = Some(range).filter(|range| self.service.held.ranges(space) != [*range]);
-        ViewData { space: Some(space), range, id_range: from..to, ..self }
+    /// Only the facts of a range of some spaces, and with the centres of an id range. The first space is read by default.
+    pub fn only(self, spaces: &[Space], range: Range, [from, to]: [u64; 2]) -> ViewData {
+        let holds_more = spaces.iter().any(|space| self.service.held.ranges(*space) != [range]);
+        ViewData { space: spaces.first().copied(), range: holds_more.then_some(range), id_range: from..to, ..self }
+    }
+
+    /// What its object space lacks.
+    pub fn frequent(&self) -> &Frequent {
+        &self.snapshot.progress().frequent
     }
 
     /// Whether it has the orders and the counters of the subject space for exactly its facts.
@@ -99,10 +120,6 @@ impl ViewData {
         at == other || history.is_some_and(|history| history.last_write(path()) <= at.min(other))
     }
 
-    fn base(&self) -> Option<&Arc<Segment>> {
-        self.base.as_ref().map(Layer::segment)
-    }
-
     /// The facts of the version that begin with some terms.
     fn selection(&self, order: Order, prefix: &[TermId]) -> Selection {
         Selection::of(order, facts_at(self.at.index)).with_prefix(prefix)
@@ -114,45 +131,24 @@ impl ViewData {
         (self.id_range != ALL_ID_PREFIXES).then(|| lowest(self.id_range.start)..lowest(self.id_range.end))
     }
 
-    /// The local ids of the id range; none for all.
-    fn subjects(&self) -> Result<Option<std::ops::Range<Id>>> {
-        let (Some(base), Some(id_range)) = (self.base(), self.id_range()) else { return Ok(None) };
-        let rank = |term| self.checked(base.search(&term)).map(|(Ok(id) | Err(id))| id);
-        Ok(Some(rank(id_range.start)?..rank(id_range.end)?))
+    /// The centres of the id range; none for all.
+    fn centres(&self) -> Option<IdRange> {
+        (self.id_range != ALL_ID_PREFIXES).then(|| centres_of([self.id_range.start, self.id_range.end]))
     }
 
-    fn id(&self, term: &TermId) -> Result<Option<Id>> {
-        self.checked(self.base().map_or(Ok(None), |base| base.local_id(term)))
+    fn centre_ids(&self) -> std::result::Result<Option<IdSet>, StorageError> {
+        self.centres().map(|range| self.numbering.ids_in(range)).transpose()
     }
 
-    /// The local ids of the graphs that are listed, or else of those that are left out. Ascending.
-    fn graph_ids(&self, graphs: &Graphs) -> Result<Vec<Id>> {
-        let mut special: [_; LEFT_OUT_MAX] = [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes];
-        special.sort_unstable();
-        let left_out = special.iter().filter(|graph| graphs.listed().is_none() && !graphs.contains(graph));
-        let named = graphs.listed().unwrap_or_default().iter().chain(left_out);
-        named.filter_map(|graph| self.id(graph).transpose()).collect()
-    }
-
+    /// Reads terms that are not stored in the layer in which they have their ids.
     fn read_terms(&self, wanted: Vec<(Id, TermId)>, found: &mut EncodedTerms) -> std::result::Result<(), StorageError> {
-        for wanted in wanted.chunks(TERMS_TOGETHER) {
-            let mut in_base = [false; TERMS_TOGETHER];
-            if let Some(base) = self.base() {
-                let ids: Vec<Id> = wanted.iter().map(|(id, _)| *id).take_while(|id| *id < base.ids()).collect();
-                base.terms_at(&ids, |i, text| {
-                    in_base[i] = true;
-                    found.add(ids[i], text);
-                })?;
-            }
-            for ((id, term), _) in wanted.iter().zip(in_base).filter(|(_, in_base)| !in_base) {
-                if (term.is_hashed_value() || self.service.held.contains(Space::Term, term.point()))
-                    && let Some(text) = self.snapshot.term(term)?
-                {
-                    found.add(*id, &text);
-                }
-            }
+        let has_others = self.numbering.layers.len() > 1 || self.numbering.has_rest;
+        for (id, term) in wanted.into_iter().filter(|_| has_others) {
             if found.is_full() {
                 break;
+            }
+            if let Some(text) = self.snapshot.term(&term)? {
+                found.add(id, &text);
             }
         }
         Ok(())
@@ -161,29 +157,44 @@ impl ViewData {
 
 impl Dictionary for ViewData {
     fn ids(&self) -> Id {
-        self.base().map_or(0, |base| base.ids())
+        self.numbering.ids()
     }
 
     fn search(&self, terms: &[TermId]) -> Result<Vec<Option<Id>>> {
-        self.checked(self.base().map_or_else(|| Ok(vec![None; terms.len()]), |base| base.search_all(terms)))
+        self.checked(self.numbering.search(terms))
     }
 
     fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
-        self.checked(self.base().map_or_else(|| Ok(vec![TermId::DEFAULT_GRAPH; ids.len()]), |base| base.term_ids(ids)))
-    }
-
-    fn ids_in(&self, range: IdRange) -> Result<std::ops::Range<Id>> {
-        self.checked(self.base().map_or(Ok(0..0), |base| objects::local_ids(base, range)))
-    }
-
-    fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>> {
-        let Some(base) = self.base() else { return Ok(vec![None; ids.len()]) };
-        let mut pages_left = ids.len().div_ceil(IDS_PER_DIGESTED_PAGE).min(DIGESTED_PAGES_MAX);
-        ids.iter().map(|id| self.checked(base.digest(*id, derive, &mut pages_left))).collect()
+        self.checked(self.numbering.term_ids(ids))
     }
 
     fn term_id(&self, id: Id) -> Result<TermId> {
-        self.checked(self.base().expect("there are no ids without it").term_id(id))
+        let (segment, local) = self.numbering.place(id).expect("the id is one of the dictionary");
+        self.checked(segment.term_id(local))
+    }
+
+    fn ids_in(&self, range: IdRange) -> Result<IdSet> {
+        self.checked(self.numbering.ids_in(range))
+    }
+
+    fn stored_terms(&self, mut ids: &[Id], found: &mut EncodedTerms) -> Result<()> {
+        for layer in &self.numbering.layers {
+            let own;
+            (own, ids) = ids.split_at(ids.partition_point(|id| *id < layer.end()));
+            let locals = Vec::from_iter(own.iter().map(|id| id - layer.first));
+            self.checked(layer.segment().terms_at(&locals, &mut |i, text| {
+                found.add(own[i], text);
+                if found.is_full() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            }))?;
+        }
+        Ok(())
+    }
+
+    fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>> {
+        let mut pages_left = ids.len().div_ceil(IDS_PER_DIGESTED_PAGE).min(DIGESTED_PAGES_MAX);
+        let mut digest =
+            |(segment, local): (&Segment, u32)| self.checked(segment.digest(local, derive, &mut pages_left));
+        ids.iter().map(|id| self.numbering.place(*id).map_or(Ok(None), &mut digest)).collect()
     }
 }
 
@@ -200,8 +211,16 @@ impl Data for ViewData {
         paths.iter().all(|path| self.is_unchanged(other, || *path))
     }
 
+    fn frequent_objects(&self) -> Vec<[TermId; 2]> {
+        let is_asked = |[object, _]: &[TermId; 2]| {
+            self.centres().is_none_or(|centres| centres.contains(object))
+                && self.range.is_none_or(|range| range.contains(object.point()))
+        };
+        self.frequent().pairs().iter().copied().filter(is_asked).collect()
+    }
+
     fn indexed(&self, property: Property<'_>, keys: usize) -> Result<Option<Indexed>> {
-        indexed::indexed(self, property, keys)
+        self.checked(indexed::indexed(self, property, keys))
     }
 
     fn scan_lists<'a>(&'a self, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
@@ -219,9 +238,7 @@ impl Data for ViewData {
     }
 
     fn predicates(&self) -> Vec<TermId> {
-        let mut predicates = Vec::from_iter(self.snapshot.counters().map(|((predicate, _), _)| predicate));
-        predicates.dedup();
-        predicates
+        counts::predicates(self)
     }
 
     fn graph_sizes<'a>(&'a self, ids: &'a Ids<'a>, graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {

@@ -6,7 +6,6 @@ use beam_engine::{Id, IdRange, IdRanges, digest};
 use beam_segments::{Order, Segment, Table};
 use beam_wire::{LogIndex, TermId};
 use std::ops::Range;
-use std::sync::Arc;
 
 type Result<T> = std::result::Result<T, StorageError>;
 
@@ -15,17 +14,15 @@ const SAMPLED_OBJECTS: u64 = 256;
 
 /// The objects that a scan wants. It is a skip scan: from an unwanted object it jumps to the next range, or to the next predicate.
 pub struct WantedObjects {
-    pub terms: IdRanges,
-    /// The same as local ids of the base. None of the ranges is empty.
+    /// Their local ids in one segment. None of the ranges is empty.
     locals: Vec<Range<Id>>,
 }
 
 impl WantedObjects {
-    pub fn new(terms: IdRanges, base: Option<&Arc<Segment>>) -> Result<WantedObjects> {
-        let locals = base.into_iter().flat_map(|base| terms.iter().map(|range| local_ids(base, range)));
-        let mut locals = locals.collect::<Result<Vec<_>>>()?;
+    pub fn new(terms: &IdRanges, segment: &Segment) -> Result<WantedObjects> {
+        let mut locals = terms.iter().map(|range| local_ids(segment, range)).collect::<Result<Vec<_>>>()?;
         locals.retain(|range| !range.is_empty());
-        Ok(WantedObjects { terms, locals })
+        Ok(WantedObjects { locals })
     }
 
     /// Whether all local ids from one to another are wanted.
@@ -33,7 +30,7 @@ impl WantedObjects {
         self.range_from(first).is_some_and(|range| range.start <= first && last < range.end)
     }
 
-    /// No wanted row of the base is between this one and the returned one.
+    /// No wanted row is between this one and the returned one.
     pub fn next_row(&self, [predicate, object, ..]: [Id; 4]) -> [Id; 4] {
         match (self.range_from(object), self.locals.first()) {
             (Some(range), _) => [predicate, range.start, 0, 0],

@@ -5,6 +5,7 @@ use crate::storage::{Readable, StorageError, TextPart};
 use beam_engine::{Graphs, IdRange, QueryError};
 use beam_segments::Order;
 use beam_text::{Query, Ranking};
+use beam_wire::TermId;
 use beam_wire::message::search::{Hit, Search, SearchReply, TextQuery, TextStatistics};
 use beam_wire::settings::{RESERVED, TextIndex};
 
@@ -40,6 +41,11 @@ impl ViewData {
 
     async fn reply_to(&self, search: &Search, query: &Query) -> Result<SearchReply> {
         let Some(parts) = self.snapshot.text_parts(search.index)? else { return Ok(SearchReply::Unready) };
+        let is_indexed =
+            |[object, predicate]: &[TermId; 2]| object.is_literal() && *predicate == search.index.predicate;
+        if self.frequent().pairs().iter().any(is_indexed) {
+            return Ok(SearchReply::Unready);
+        }
         let iris =
             || objects::outermost(&self.snapshot, self.at.index, search.index.predicate, IdRange::iris(), false, 1);
         if matches!(search.query, TextQuery::Substrings { reads_iris: true, .. }) && !iris()?.is_empty() {

@@ -6,7 +6,7 @@ use crate::storage::StorageError;
 use beam_engine::{Id, IdRange, IdRanges, KeyTerms, Read, ValueOrder, digest};
 use beam_segments::{Order, Segment, Table};
 use beam_wire::{Space, TermId};
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
 /// Each listed object is searched in the dictionary without a pause, and costs a page of rows. More are found by a scan.
@@ -83,7 +83,10 @@ async fn of_segment(
     let mut digested = Vec::with_capacity(locals.len());
     for locals in locals.chunks(PAUSE_OBJECTS) {
         let mut digests = vec![None; locals.len()];
-        segment.terms_at(locals, |i, text| digests[i] = digest(text))?;
+        segment.terms_at(locals, &mut |i, text| {
+            digests[i] = digest(text);
+            ControlFlow::Continue(())
+        })?;
         digested.extend(segment.term_ids(locals)?.into_iter().zip(digests));
         tokio::task::yield_now().await;
     }

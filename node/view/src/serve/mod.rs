@@ -139,10 +139,12 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             let (slices, service) = parked.ok_or(Refusal::NoCursor)?;
             service.counted(Box::pin(service.clone().page(call, slices, false))).await
         }
-        Kind::ViewFragment => {
+        Kind::ViewPartial => {
             let call: Handle<FragmentRequest> = call.open()?;
-            let FragmentRequest { at, range, wanted, .. } = &call.request;
-            let service = best(instances, *at, |held| held.covers(wanted.space, range))?;
+            let request = &call.request;
+            let service = best(instances, request.at, |held| {
+                request.spaces().iter().all(|space| held.covers(*space, &request.range))
+            })?;
             service.counted(Box::pin(service.clone().fragment(call, trace))).await
         }
         Kind::ViewSearch => {

@@ -7,7 +7,7 @@ use super::inline;
 use super::service::ViewService;
 use crate::query::ViewData;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Event, Options, execute_fragment};
+use beam_engine::{Event, Options, ScratchSpace, execute_fragment};
 use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Task};
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, request_text};
@@ -16,7 +16,7 @@ use beam_wire::env::Size;
 use beam_wire::message::Call;
 use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};
 use beam_wire::message::query::{Estimate, ResultChunk, ViewEstimate};
-use beam_wire::message::request::{FragmentRequest, ViewEvaluate};
+use beam_wire::message::request::{FragmentReply, FragmentRequest, ViewEvaluate};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Range, Space};
 use futures::future::{FutureExt, maybe_done};
@@ -172,17 +172,19 @@ impl ViewService {
     }
 
     pub(super) async fn fragment(self, mut call: Handle<FragmentRequest>, trace: u128) -> Result<(), CallError> {
-        let FragmentRequest { at, range, fragment: piece, query, memory_bytes, wanted } = call.request.clone();
+        let request = call.request.clone();
+        let FragmentRequest { at, range, fragment: ref piece, ref query, memory_bytes, .. } = request;
         self.guard.quarantine.check(query.fingerprint).await?;
         let limits = Limits { memory_bytes_max: memory_bytes as usize, ..Limits::default() };
-        let running = self.guard.running.begin(trace, query, Some(&piece.sparql), limits.control.clone());
+        let running = self.guard.running.begin(trace, query.clone(), Some(&piece.sparql), limits.control.clone());
         let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
-        self.check_held(wanted.space, &range)?;
+        request.spaces().iter().try_for_each(|space| self.check_held(*space, &range))?;
         self.wait_for(at, call.deadline).await?;
+
         let (service, options) = (self.clone(), self.options(limits));
         let work = Box::pin(try_fn_stream(move |out| async move {
-            let data = ViewData::whole(service, at)?.only(wanted.space, range, piece.share);
-            let mut chunks = execute_fragment(&piece, &wanted, &data, options);
+            let data = ViewData::whole(service, at)?.only(request.spaces(), range, request.fragment.share);
+            let mut chunks = execute_fragment(&request, &data, options);
             while let Some(rows) = chunks.try_next().await? {
                 out.emit(rows).await;
             }
@@ -261,9 +263,9 @@ impl ViewService {
     }
 
     pub(super) fn options(&self, limits: Limits) -> Options {
-        let limits = Limits { pool: self.pool.clone(), ..limits };
-        let spill = Some((self.store.directory().into(), self.store.budget().clone()));
-        Options { spill, cores: self.cores.clone(), ..Options::new(&self.env, limits) }
+        let scratch = ScratchSpace { directory: self.store.directory().into(), budget: self.store.budget().clone() };
+        let limits = Limits { pool: self.pool.clone(), scratch: Some(scratch), ..limits };
+        Options { cores: self.cores.clone(), ..Options::new(&self.env, limits) }
     }
 
     /// For a query that may be parked: it must not own the cursors that own it.
@@ -301,13 +303,13 @@ impl Item for ResultChunk {
     }
 }
 
-impl Item for FragmentRows {
+impl Item for FragmentReply {
     fn heartbeat() -> Self {
-        FragmentRows::default()
+        FragmentReply::Rows(FragmentRows::default())
     }
 
     fn bytes(&self) -> usize {
-        self.rows.ids.len()
+        if let FragmentReply::Rows(chunk) = self { chunk.rows.ids.len() } else { 0 }
     }
 }
 

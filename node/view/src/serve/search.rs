@@ -21,8 +21,11 @@ impl ViewService {
         let service = self.clone();
         let work = Box::pin(try_fn_stream(move |out| async move {
             let hits_max = service.env.sizes().get(Size::BatchRows);
-            let data =
-                ViewData::whole(service, at)?.only(Space::Object, range, [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end]);
+            let data = ViewData::whole(service, at)?.only(
+                &[Space::Object],
+                range,
+                [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],
+            );
             match data.search_index(&search).await? {
                 SearchReply::Hits(hits) => {
                     for some in hits.chunks(hits_max) {

@@ -7,7 +7,7 @@ use crate::ViewOptions;
 use crate::bootstrap::shared_scan::SharedScan;
 use crate::error::ViewError;
 use crate::lookup::{LookupError, SharedState};
-use crate::query::{Counts, KnownChanges, LastSettings, Statistics};
+use crate::query::{Counts, LastSettings, Statistics};
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
 use crate::storage::{HeldRanges, Store};
@@ -64,8 +64,6 @@ pub struct Parts {
     pub statistics: Statistics,
     /// What queries have counted.
     pub counts: Counts,
-    /// What has changed since the adjacency lists were written.
-    pub known_changes: KnownChanges,
     /// The schemas that inference has read.
     pub schemas: beam_engine::Schemas,
     /// The settings of queries.
@@ -103,7 +101,7 @@ impl ViewService {
             pool: Pool::default(),
             statistics: Statistics::default(),
             counts: Counts::default(),
-            known_changes: KnownChanges::default(),
+
             schemas: Default::default(),
             settings: LastSettings::default(),
             scanning: Arc::new(Semaphore::new(1)),

@@ -31,11 +31,12 @@ impl ViewService {
         self.wait_for(at, call.deadline).await?;
         let (service, is_small) = (self.clone(), traversal.nodes.len() <= inline::KEYS_MAX);
         let work = stream::once(async move {
+            let data = ViewData::whole(service.clone(), at)?;
             let holds = |node: &TermId| {
                 let point = node.point();
-                SPACES.into_iter().all(|space| service.held.contains(space, point))
+                SPACES.into_iter().all(|space| service.held.contains(space, point)) && !data.frequent().has_object(node)
             };
-            let data = ViewData::whole(service.clone(), at)?;
+
             execute_traversal(&traversal, &graphs, &data, holds, service.options(Limits::default())).await
         });
         self.send_all(&mut call, Slices::new(work.boxed(), is_small, None)).await

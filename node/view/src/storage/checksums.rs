@@ -10,6 +10,7 @@
 //! The changes by recent entries are kept as well. So the checksums can also be returned as of a slightly older index,
 //! which all replicas have applied.
 
+use super::Frequent;
 use super::held::HeldRanges;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{RangeChecksum, Served};
@@ -28,6 +29,16 @@ pub fn hash_fact(fact: &Fact, inserted: LogIndex) -> SetHash {
 /// The hash of a past version of a fact.
 pub fn hash_past_version(fact: &Fact, inserted: LogIndex, deleted: LogIndex) -> SetHash {
     SetHash::of(FactBytes::new(2, fact, &[inserted, deleted]).as_slice())
+}
+
+/// What a view reports beside its checksums for each frequent pair: no facts at the object's point, and a hash of the pair.
+pub fn of_frequent(frequent: &Frequent) -> Vec<RangeChecksum> {
+    let entry = |referral: Fact| {
+        let point = referral.object.point();
+        let served = Served { space: Space::Object, range: Range { first: point, last: point } };
+        RangeChecksum { served, count: 0, sum: hash_fact(&referral, LogIndex(0)) }
+    };
+    frequent.referrals().map(entry).collect()
 }
 
 /// The bytes of a fact that are hashed, on the stack. Those of a live fact in the default graph fit one block of the

@@ -4,11 +4,11 @@ use super::Result;
 use super::error::StorageError;
 use super::progress::Progress;
 use super::snapshot::Snapshot;
-use super::state::Origin;
+use super::state::{Origin, State};
 use super::store::Store;
 use super::versions::FactVersion;
 use beam_segments::{Builder, Lifetimes, NEVER, Order, Segment, Table};
-use beam_wire::{LogIndex, Term, TermId, codec};
+use beam_wire::{LogIndex, Space, Term, TermId, codec};
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -64,10 +64,20 @@ impl Store {
         self.limit_files()
     }
 
+    /// Notes that the source of a copy lacks the facts of some pairs of object and predicate.
+    pub fn inherit_frequent(&self, pairs: &[[TermId; 2]]) -> Result<()> {
+        let add = |state: &mut State| {
+            state.progress.frequent = state.progress.frequent.with(pairs);
+            Ok(())
+        };
+        if pairs.is_empty() { Ok(()) } else { self.change(add).map(drop) }
+    }
+
     /// Adds a term of which it is not known which facts have it.
     pub(super) fn add_copied_term(&self, builder: &mut Builder, id: &TermId, text: &[u8]) -> Result<()> {
         builder.add_term(id, text);
-        if self.held().has_all_facts() {
+        // A literal of another partition is only the copy that a subject has.
+        if self.held().has_all_facts() || !self.held().contains(Space::Term, id.point()) {
             return Ok(());
         }
         let term = codec::decode::<Term>(text).map_err(|e| StorageError::Damaged(format!("a term: {e}")))?;
@@ -129,7 +139,8 @@ impl Store {
 
     fn finish_filling(&self, progress: &Progress, origin: Origin) -> Result<()> {
         self.change(|state| {
-            (state.progress, state.notes.origin) = (progress.clone(), origin);
+            state.progress = Progress { frequent: state.progress.frequent.clone(), ..progress.clone() };
+            state.notes.origin = origin;
             (state.counters, state.checksums) = Default::default();
             Ok(())
         })?;

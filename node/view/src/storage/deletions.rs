@@ -200,14 +200,6 @@ impl Deletions {
         self.lifetimes
     }
 
-    /// The local ids of the graphs that were cleared up to an index. None after a clear of all named graphs.
-    pub fn cleared_graphs(&self, until: LogIndex) -> Option<impl Iterator<Item = u32>> {
-        let Clears { default, all_named, named, .. } = &self.clears;
-        let named = named.into_iter().map(|(local, at)| (*local, *at));
-        let cleared = default.map(|at| (0, at)).into_iter().chain(named).filter(move |(_, at)| *at <= until);
-        all_named.is_none_or(|at| at > until).then(|| cleared.map(|(local, _)| local))
-    }
-
     /// The last index at which a row was deleted, or 0.
     pub(super) fn last(&self) -> u64 {
         let of_files = self.files.iter().filter_map(|file| Some(file.group(self.target)?.deleted[1]));

@@ -44,9 +44,14 @@ impl HeldRanges {
         self.ranges(space).iter().any(|held| held.first <= range.first && range.last <= held.last)
     }
 
-    /// Whether the view holds every fact, by its subject or by its object.
+    /// Whether the view holds every fact. The object space does not count, because it may lack frequent objects.
     pub fn has_all_facts(&self) -> bool {
-        self.covers(Space::Subject, &Range::ALL) || self.covers(Space::Object, &Range::ALL)
+        self.covers(Space::Subject, &Range::ALL)
+    }
+
+    /// Whether the view holds the same points in all spaces, and not all points.
+    pub fn is_one_of_several(&self) -> bool {
+        !self.has_all_facts() && self.ranges.iter().all(|ranges| ranges == self.ranges(Space::Subject))
     }
 
     /// Whether the view must keep a term for ever, because it would not notice when the last fact with it is gone.

@@ -9,7 +9,7 @@ use super::snapshot::Snapshot;
 use super::state::{Notes, Origin};
 use super::store::{Store, lock};
 use super::texts::TextFile;
-use beam_wire::{LogIndex, codec};
+use beam_wire::LogIndex;
 
 /// An image without its files.
 pub struct Image(Outline);
@@ -35,15 +35,12 @@ impl Store {
 impl Image {
     /// The bytes of the image of a [saved snapshot](Store::saved_snapshot). Its files are [`Snapshot::files`].
     pub fn encode(saved: &Snapshot) -> Vec<u8> {
-        codec::encode(&Outline::of(&saved.state))
+        Outline::of(&saved.state).encode()
     }
 
     /// None unless the bytes are an image with so many files.
     pub fn decode(bytes: &[u8], files: usize) -> Option<Image> {
-        codec::decode::<Outline>(bytes)
-            .ok()
-            .filter(|outline| outline.kinds().nth(files) == Some(TextFile::KIND))
-            .map(Image)
+        Outline::decode(bytes).ok().filter(|outline| outline.kinds().nth(files) == Some(TextFile::KIND)).map(Image)
     }
 
     /// How far it has applied the log.

@@ -27,6 +27,8 @@ const FILES_MAX: usize = 32;
 /// A layer is rewritten when this fraction of its live rows is deleted, or so many of its graphs were cleared one by one.
 const WORN_ONE_IN: u64 = 4;
 const CLEARS_MAX: usize = 4096;
+/// At rest, a layer is rewritten when this fraction of its rows belongs to frequent objects.
+const DROPPED_ONE_IN: u64 = 32;
 /// How often a merge catches up with deletions before it stops the applier for the rest.
 const CATCH_UPS_MAX: usize = 8;
 
@@ -112,6 +114,9 @@ impl Store {
         if let Some(job) = self.layer_job(|_, _| true, choose)? {
             return Ok(Some(job));
         }
+        if resting && let Some(job) = self.frequent_job()? {
+            return Ok(Some(job));
+        }
         if let Some(job) = self.text_job()? {
             return Ok(Some(job));
         }
@@ -136,8 +141,11 @@ impl Store {
     /// The next step of a pass. Its last job must have been switched.
     pub fn prune(&self, pruning: &mut Pruning) -> Result<PruneStep> {
         let (state, until) = (self.state(), pruning.until);
-        let has_expired =
-            |state: &State, layer: &Layer| state.first_deletion(layer).is_some_and(|first| first <= until);
+        // The rows of frequent objects get no tombstones, so any of them may be of an erased fact.
+        let with_frequent = self.layers_with_dropped_rows(|_| 0)?;
+        let has_expired = |state: &State, layer: &Layer| {
+            with_frequent.contains(&layer.number) || state.first_deletion(layer).is_some_and(|first| first <= until)
+        };
         if state.released.is_some() {
             return Ok(PruneStep::Wait);
         }
@@ -197,7 +205,8 @@ impl Store {
                 deleted > 0 && deleted * WORN_ONE_IN >= layer.facts() || layer.clears.named.len() > CLEARS_MAX;
             Candidate { size: layer.size(), ids: layer.segment().ids().into(), is_worn: is_read && has_many }
         };
-        let ids_max = (self.options.cache_bytes / MERGE_BYTES_PER_ID).min(1 << 30);
+        let ids_max =
+            self.sizes().limit(Size::MergedIds, (self.options.cache_bytes / MERGE_BYTES_PER_ID) as usize) as u64;
         Candidates { layers: layers.iter().map(candidate).collect(), ids_max }
     }
 
@@ -235,6 +244,24 @@ impl Store {
         }
         busy.layers.extend(inputs.iter().map(|input| input.number));
         Ok(Some(Job { work: Work::Draft(inputs, draft), state: Arc::default(), store: self.clone() }))
+    }
+
+    /// Writes a layer again that has many rows of frequent objects.
+    fn frequent_job(&self) -> Result<Option<Job>> {
+        let due = self.layers_with_dropped_rows(|layer| layer.segment().rows() / DROPPED_ONE_IN)?;
+        self.layer_job(|_, layer| due.contains(&layer.number), |candidates| candidates.longest_from(0))
+    }
+
+    /// The numbers of the layers that have more rows of frequent objects than are `tolerated`.
+    fn layers_with_dropped_rows(&self, tolerated: fn(&Layer) -> u64) -> Result<Vec<u64>> {
+        let state = self.state();
+        let mut numbers = Vec::new();
+        for layer in state.layers.iter().filter(|layer| layer.segment.file.is_some()) {
+            if state.dropped_rows(layer)? > tolerated(layer) {
+                numbers.push(layer.number);
+            }
+        }
+        Ok(numbers)
     }
 
     fn text_job(&self) -> Result<Option<Job>> {

@@ -15,7 +15,7 @@ const TERM_BYTES_PER_ROW: u64 = 64;
 #[derive(Clone)]
 pub struct Layer {
     /// Tombstones name the layer by it. No other layer of the store ever gets it.
-    pub(super) number: u64,
+    pub number: u64,
     pub(super) segment: Held<Segment>,
     pub(super) clears: Clears,
     /// Whether it may store terms that none of its rows has.

@@ -1,7 +1,7 @@
 //! The manifest: a state of the store on the disk. It names the files, and has everything else itself.
 //!
 //! ```text
-//! manifest   "BEAMMAN1"  postcard: files, notes, outline  XXH3-64 of all that(8)
+//! manifest   "BEAMMAN1"  postcard: files, notes, outline, frequent objects if there are any  XXH3-64 of all that(8)
 //! ```
 //!
 //! It is replaced as a whole, by renaming.
@@ -111,6 +111,24 @@ impl Outline {
         }
     }
 
+    /// Its bytes, followed by the frequent objects if there are any. Layout 3 has none.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut bytes = codec::encode(self);
+        if !self.progress.frequent.pairs().is_empty() {
+            bytes.extend(codec::encode(&(&self.progress.frequent, &self.unsettled.given_up)));
+        }
+        bytes
+    }
+
+    /// The inverse of [`Outline::encode`].
+    pub fn decode(bytes: &[u8]) -> std::result::Result<Outline, codec::DecodeError> {
+        let (mut outline, rest) = codec::take::<Outline>(bytes)?;
+        if !rest.is_empty() {
+            (outline.progress.frequent, outline.unsettled.given_up) = codec::decode(rest)?;
+        }
+        Ok(outline)
+    }
+
     /// What the name of each file ends with.
     pub fn kinds(&self) -> impl Iterator<Item = &'static str> + use<> {
         let counts = [self.layers.len(), self.tombstone_files, self.checkpoint.len()];
@@ -160,9 +178,10 @@ pub(super) fn read(files: &Files) -> Result<Option<State>> {
     file.read(0, &mut bytes)?;
     let content = bytes.split_last_chunk().filter(|(content, hash)| xxh3_64(content) == u64::from_le_bytes(**hash));
     let content = content.and_then(|(content, _)| content.strip_prefix(MAGIC));
-    let (records, notes, outline): (Vec<FileRecord>, Notes, Outline) =
-        codec::decode(content.ok_or_else(|| damaged("it has a wrong checksum"))?)
-            .map_err(|e| damaged(&e.to_string()))?;
+    let content = content.ok_or_else(|| damaged("it has a wrong checksum"))?;
+    let malformed = |error: codec::DecodeError| damaged(&error.to_string());
+    let ((records, notes), rest) = codec::take::<(Vec<FileRecord>, Notes)>(content).map_err(malformed)?;
+    let outline = Outline::decode(rest).map_err(malformed)?;
     let stored = records.into_iter().map(|record| files.read(record)).collect::<Result<_>>()?;
     outline.open(files, stored, notes).map(Some)
 }
@@ -174,7 +193,7 @@ pub(super) fn write(files: &Files, state: &State) -> Result<()> {
         has_new_files |= file.sync()?;
     }
     let records: Vec<&FileRecord> = state.files().map(|file| &file.record).collect();
-    let mut bytes = [&MAGIC[..], &codec::encode(&(records, &state.notes, Outline::of(state)))].concat();
+    let mut bytes = [&MAGIC[..], &codec::encode(&(records, &state.notes)), &Outline::of(state).encode()].concat();
     bytes.extend(xxh3_64(&bytes).to_le_bytes());
     let file = files.disk.create(NEW_NAME)?;
     file.write(0, &bytes)?;

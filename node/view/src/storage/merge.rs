@@ -37,11 +37,13 @@ impl State {
         let until = if is_planted(Bug::PastDroppedEarly) { self.progress.applied } else { self.expired_until() };
         let has_expired = inputs.iter().any(|input| self.first_deletion(input).is_some_and(|first| first <= until));
         let has_lender = inputs.iter().any(|input| input.lends);
+        let dropped_rows: u64 = inputs.iter().map(|input| self.dropped_rows(input)).sum::<Result<_>>()?;
         // Until a copy is finished, the facts that have a term may be still to come.
-        let sweeps = (has_expired || has_lender) && self.progress.applied > LogIndex(0);
+        let sweeps = (has_expired || has_lender || dropped_rows > 0) && self.progress.applied > LogIndex(0);
         let others = self.layers.iter().filter(|layer| inputs.iter().all(|input| input.number != layer.number));
         let around = Around {
             deletions: inputs.iter().map(|input| Order::ALL.map(|order| self.deletions(input, order))).collect(),
+            dropped_pairs: inputs.iter().map(|input| self.dropped_pairs(input)).collect::<Result<_>>()?,
             others: others.collect(),
             lends: Cell::new(has_lender && !sweeps),
         };
@@ -61,6 +63,8 @@ impl State {
 struct Around<'a> {
     /// For each input and order.
     deletions: Vec<[Deletions; 4]>,
+    /// For each input.
+    dropped_pairs: Vec<Vec<[u32; 2]>>,
     others: Vec<&'a Layer>,
     /// Whether the result has terms for the others.
     lends: Cell<bool>,
@@ -69,6 +73,10 @@ struct Around<'a> {
 impl Surroundings for Around<'_> {
     fn has_deleted(&self, input: usize, order: Order) -> bool {
         !self.deletions[input][order as usize].is_empty()
+    }
+
+    fn dropped_pairs(&self, input: usize) -> &[[u32; 2]] {
+        &self.dropped_pairs[input]
     }
 
     fn read_deleted(

@@ -24,8 +24,10 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::Path;
 
-/// The version of the disk format. Layouts 1 and 2 are [converted](released).
-pub const LAYOUT: u16 = 3;
+/// The version of the disk format. Layouts 1 and 2 are [converted](released), and layout 3 is read as it is.
+pub const LAYOUT: u16 = 4;
+/// The layouts whose images can be opened.
+pub const IMAGE_LAYOUTS: std::ops::RangeInclusive<u16> = 3..=LAYOUT;
 
 pub(super) const IDENTITY: &str = "view.txt";
 pub(super) const LOCK: &str = "view.lock";

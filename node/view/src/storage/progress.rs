@@ -1,5 +1,6 @@
 //! How far a view has applied the log.
 
+use super::Frequent;
 use beam_wire::command::SPARING_FORMAT;
 use beam_wire::fact::GraphPattern;
 use beam_wire::settings::RESERVED;
@@ -20,6 +21,9 @@ pub struct Progress {
     /// What is not complete yet.
     #[serde(skip)]
     pub unsettled: Unsettled,
+    /// What its object space lacks.
+    #[serde(skip)]
+    pub frequent: Frequent,
 }
 
 impl Progress {
@@ -40,6 +44,9 @@ pub struct Unsettled {
     pub object_clears: Vec<Clear>,
     /// The entries that have adopted a draft, oldest first. None of the facts that they have inserted is in the checksums yet.
     pub unhashed: Vec<LogIndex>,
+    /// The pairs that have become frequent after an entry. Their facts of that version are still in the checksums.
+    #[serde(skip)]
+    pub given_up: Option<(LogIndex, Frequent)>,
 }
 
 /// Graphs that an entry has cleared.
@@ -100,7 +107,7 @@ impl ClearedGraphs {
 impl Unsettled {
     /// Whether rows, counters and checksums are all of the last applied entry.
     pub fn is_empty(&self) -> bool {
-        self.are_counted() && self.object_clears.is_empty() && self.unhashed.is_empty()
+        self.are_counted() && self.object_clears.is_empty() && self.unhashed.is_empty() && self.given_up.is_none()
     }
 
     /// Whether rows and counters are.
@@ -111,7 +118,8 @@ impl Unsettled {
     /// The first entry whose changes must still be read for counters or checksums.
     pub fn first(&self) -> Option<LogIndex> {
         let clears = self.clears.first().into_iter().chain(self.object_clears.first());
-        clears.map(|clear| clear.at).chain(self.unhashed.first().copied()).min()
+        let given_up = self.given_up.as_ref().map(|(at, _)| *at);
+        clears.map(|clear| clear.at).chain(self.unhashed.first().copied()).chain(given_up).min()
     }
 }
 

@@ -85,9 +85,11 @@ impl Snapshot {
         self.state.layers.iter().map(of_layer).sum::<f64>() as u64
     }
 
-    /// The layer with the most live facts.
-    pub fn base(&self) -> Option<&Layer> {
-        self.state.layers.iter().min_by_key(|layer| Reverse(layer.uncleared_facts()))
+    /// Its layers, those with the most live facts first.
+    pub fn layers(&self) -> Vec<Layer> {
+        let mut layers = self.state.layers.clone();
+        layers.sort_by_key(|layer| Reverse(layer.uncleared_facts()));
+        layers
     }
 
     /// The deleted rows in a live table of one of its layers.

@@ -2,6 +2,7 @@
 
 use super::Result;
 use super::deletions::Deletions;
+use super::frequent::local_pairs;
 use super::layer::Layer;
 use super::snapshot::Snapshot;
 use super::sorted::Sorted;
@@ -25,12 +26,20 @@ pub struct Selection {
     pub(super) prefix: usize,
     /// Versions whose first terms are at other points may be left out.
     points: Range,
+    hides_frequent: bool,
 }
 
 impl Selection {
     /// All versions with such lifetimes. [`Order::Gspo`] needs [`Snapshot::has_graph_order`].
     pub fn of(order: Order, lifetimes: Lifetimes) -> Selection {
-        Selection { order, lifetimes, from: [TermId::DEFAULT_GRAPH; 4], prefix: 0, points: Range::ALL }
+        Selection {
+            order,
+            lifetimes,
+            from: [TermId::DEFAULT_GRAPH; 4],
+            prefix: 0,
+            points: Range::ALL,
+            hides_frequent: true,
+        }
     }
 
     /// Only those that begin with up to four terms.
@@ -44,6 +53,11 @@ impl Selection {
         if from.starts_with(self.prefix()) { Selection { from, ..self } } else { self }
     }
 
+    /// Also the rows that are left of [frequent objects](super::frequent).
+    pub fn with_frequent(self) -> Selection {
+        Selection { hides_frequent: false, ..self }
+    }
+
     pub(super) fn prefix(&self) -> &[TermId] {
         &self.from[..self.prefix]
     }
@@ -55,29 +69,14 @@ impl Snapshot {
         Versions::of(self.cursors(selection)?)
     }
 
-    /// The same without the live table of one layer, which the caller reads by itself.
-    pub fn versions_beside(&self, layer: Option<&Layer>, selection: &Selection) -> Result<Versions> {
-        Versions::of(self.cursors_of(|own| layer.is_none_or(|layer| layer.number != own.number), selection)?)
+    /// The same without some layers, which the caller reads by itself.
+    pub fn versions_beside(&self, is_left_out: impl Fn(&Layer) -> bool, selection: &Selection) -> Result<Versions> {
+        Versions::of(self.cursors_of(|layer, _| !is_left_out(layer), selection)?)
     }
 
     /// The same without any live table.
     pub(super) fn past_versions(&self, selection: &Selection) -> Result<Versions> {
-        Versions::of(self.cursors_of(|_| false, selection)?)
-    }
-
-    /// False if [`Snapshot::versions_beside`] certainly finds none with such lifetimes.
-    pub fn has_versions_beside(&self, beside: Option<&Layer>, order: Order, lifetimes: &Lifetimes) -> bool {
-        let has_any = |layer: &Layer| {
-            let is_read = beside.is_none_or(|beside| beside.number != layer.number);
-            layer.segment().lifetimes(Table::Past(order)).overlap(lifetimes)
-                || is_read && self.deletions(layer, order).lifetimes().overlap(lifetimes)
-        };
-        self.state.released.is_some() || self.state.layers.iter().any(has_any)
-    }
-
-    /// Those in the live table of one layer that tombstones have deleted.
-    pub fn tombstoned(&self, layer: &Layer, selection: &Selection) -> Result<Versions> {
-        Versions::of(Vec::from_iter(Cursor::of_tombstones(&self.state, layer, selection)?))
+        Versions::of(self.cursors_of(|_, table| matches!(table, Table::Past(_)), selection)?)
     }
 
     /// The versions whose [keys] are in an interval. Other views send its bounds, which need not be keys. Versions whose first
@@ -100,17 +99,25 @@ impl Snapshot {
 
     /// A cursor for each table that may have selected versions: for readers that need no order, and must be able to pause.
     pub fn cursors(&self, selection: &Selection) -> Result<Vec<Cursor>> {
-        self.cursors_of(|_| true, selection)
+        self.cursors_of(|_, _| true, selection)
     }
 
-    fn cursors_of(&self, reads_live: impl Fn(&Layer) -> bool, selection: &Selection) -> Result<Vec<Cursor>> {
+    /// The same for only the tables that it `reads`.
+    pub fn cursors_of(&self, reads: impl Fn(&Layer, Table) -> bool, selection: &Selection) -> Result<Vec<Cursor>> {
         let (mut cursors, Selection { order, lifetimes, .. }) = (Vec::new(), *selection);
         for layer in &self.state.layers {
-            let has_past = layer.segment().lifetimes(Table::Past(order)).overlap(&lifetimes);
-            let has_live = reads_live(layer) && layer.segment().rows_in(Table::Live(order)) > 0;
-            let Some(ids) = (has_live || has_past).then(|| Start::of(layer, selection)).transpose()?.flatten() else {
+            let has_past =
+                reads(layer, Table::Past(order)) && layer.segment().lifetimes(Table::Past(order)).overlap(&lifetimes);
+            let has_live = reads(layer, Table::Live(order)) && layer.segment().rows_in(Table::Live(order)) > 0;
+            let Some(mut ids) = (has_live || has_past).then(|| Start::of(layer, selection)).transpose()?.flatten()
+            else {
                 continue;
             };
+            if order == Order::Opsg && selection.hides_frequent {
+                let pairs = self.progress().frequent.pairs().iter();
+                let near = pairs.filter(|[object, _]| selection.prefix().first().is_none_or(|first| first == object));
+                ids.hidden = local_pairs(layer.segment(), near)?;
+            }
             if has_live {
                 cursors.extend(ids.live(layer, self.state.deletions(layer, order), selection));
             }
@@ -126,10 +133,11 @@ impl Snapshot {
 }
 
 /// Where a selection begins in a layer.
-#[derive(Clone, Copy)]
 struct Start {
     prefix: [u32; 4],
     from: [u32; 4],
+    /// Rows that begin with one of these pairs are skipped.
+    hidden: Vec<[u32; 2]>,
 }
 
 impl Start {
@@ -137,15 +145,16 @@ impl Start {
     fn of(layer: &Layer, selection: &Selection) -> Result<Option<Start>> {
         let Some(prefix) = layer.segment().local_ids(selection.prefix())? else { return Ok(None) };
         let is_whole = selection.from[selection.prefix..].iter().all(|term| *term == TermId::DEFAULT_GRAPH);
-        Ok(Some(Start { prefix, from: if is_whole { prefix } else { layer.segment().lower_bound(&selection.from)? } }))
+        let from = if is_whole { prefix } else { layer.segment().lower_bound(&selection.from)? };
+        Ok(Some(Start { prefix, from, hidden: Vec::new() }))
     }
 
-    fn live(self, layer: &Layer, deletions: Deletions, selection: &Selection) -> Option<Cursor> {
+    fn live(&self, layer: &Layer, deletions: Deletions, selection: &Selection) -> Option<Cursor> {
         let has_any = deletions.lifetimes().overlap(&selection.lifetimes);
         has_any.then(|| self.cursor(layer, Table::Live(selection.order), Some(deletions), selection))
     }
 
-    fn cursor(self, layer: &Layer, table: Table, deletions: Option<Deletions>, selection: &Selection) -> Cursor {
+    fn cursor(&self, layer: &Layer, table: Table, deletions: Option<Deletions>, selection: &Selection) -> Cursor {
         let wanted = selection.lifetimes;
         // The pages of a live table do not know what was deleted since.
         let of_pages =
@@ -156,7 +165,17 @@ impl Start {
         }
         let (deleted, selected, translated) = Default::default();
         let (from, points) = (self.from, selection.points);
-        let rows = TableRows { blocks, deletions, wanted, from, points, deleted, selected, translated };
+        let rows = TableRows {
+            blocks,
+            deletions,
+            wanted,
+            from,
+            points,
+            hidden: self.hidden.clone(),
+            deleted,
+            selected,
+            translated,
+        };
         Cursor(selection.order, Source::Table(Box::new(rows)))
     }
 }
@@ -253,6 +272,7 @@ struct TableRows {
     wanted: Lifetimes,
     from: [u32; 4],
     points: Range,
+    hidden: Vec<[u32; 2]>,
     /// For each row of the current block; empty if all are live.
     deleted: Vec<u64>,
     /// Its wanted rows that are not translated yet, and those that are. The next one is last in both.
@@ -289,6 +309,13 @@ impl TableRows {
         let is_wanted =
             |i: &usize| self.wanted.contain(block.inserted[*i], self.deleted.get(*i).copied().unwrap_or(NEVER));
         self.selected.extend((first..block.len()).rev().filter(is_wanted));
+        if !self.hidden.is_empty() {
+            self.selected.retain(|i| !block.begins_with_any(*i, &self.hidden));
+            let [object, predicate, ..] = block.row(block.len() - 1);
+            if self.hidden.contains(&[object, predicate]) {
+                self.blocks.skip_to([object, predicate + 1, 0, 0]);
+            }
+        }
         if self.points != Range::ALL {
             self.select_points()?;
         }

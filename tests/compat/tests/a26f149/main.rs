@@ -12,8 +12,8 @@ use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
 use stored::{
-    A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, FORMAT_4, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, STAMPS,
-    Sample,
+    A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, FORMAT_4, JOURNAL, LAYOUT_3, LAYOUT_4, RELEASED_99F5686, SEGMENTS,
+    STAMPS, Sample,
 };
 
 const EXAMPLES: [(&str, &str); 6] = [
@@ -167,8 +167,9 @@ fn checksums_in_one_row_are_those_of_the_facts() {
 
 /// The log is truncated, so no view could be rebuilt from it.
 #[test]
-fn views_of_layout_3_open_with_the_same_content() {
+fn views_of_layouts_3_and_4_open_with_the_same_content() {
     assert_is_sound(LAYOUT_3, "25,427");
+    assert_is_sound(LAYOUT_4, "9,297");
 }
 
 /// The conversion begins with the start, and writes go on meanwhile.

@@ -40,6 +40,9 @@ pub const CHECKSUMS: Sample = Sample("checksums");
 /// The same views in layout 3, with several segments, tombstones and past versions.
 pub const LAYOUT_3: Sample = Sample("layout3");
 
+/// Views of layout 4, with tables of symbols, a frequent class, and long literals beside their subjects.
+pub const LAYOUT_4: Sample = Sample("layout4");
+
 /// What commit 99f5686 has stored. It is beside the repository.
 pub const RELEASED_99F5686: Sample = Sample("../../../shared/compat/99f5686");
 

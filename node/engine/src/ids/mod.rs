@@ -1,19 +1,21 @@
 //! The numbers that stand for terms in one query: those of the data's dictionary, and after them those of all other terms.
 
+mod numbered;
+mod texts;
+
+pub use numbered::{NumberedTerms, Room};
+
 use super::Result;
 use super::data::{Data, Dictionary, FactPage, Facts, Read};
-use super::memory::Held;
 use super::values::IdRange;
 use crate::QueryError;
+use crate::terms::EncodedTerms;
 use beam_rdf::convert::from_oxrdf;
-use beam_segments::numbering::Numbering;
 use beam_wire::{TermId, codec};
-use foldhash::HashMap;
 use futures::stream::{BoxStream, StreamExt};
-use std::collections::hash_map::Entry;
-use std::hash::BuildHasher;
 use std::ops::Range;
 use std::sync::{Mutex, MutexGuard};
+use texts::Texts;
 
 /// The number of a term.
 pub type Id = u32;
@@ -21,11 +23,10 @@ pub type Id = u32;
 /// No term. It is greater than all ids.
 pub const UNBOUND: Id = Id::MAX;
 
-/// The memory of a term in both directions, or of a text beside its bytes.
-const ENTRY_BYTES: usize = 64;
-
 /// Released ids are skipped up to this one, which leaves as many for the terms that are in use at a time.
 const SKIPPED_MAX: Id = Id::MAX / 2;
+/// Higher numbers have other meanings.
+const ID_MAX: usize = UNBOUND as usize - 2;
 
 /// Gives each term one id.
 pub struct Ids<'a> {
@@ -54,28 +55,18 @@ impl KeyTerms<'_> {
 struct Own {
     first: Id,
     released: Range<Id>,
-    terms: Vec<TermId>,
-    ids: Numbering,
-    /// Encoded terms that the query has written or computed.
-    encoded: HashMap<Id, Box<[u8]>>,
-    text_bytes: usize,
-    held: Held,
+    terms: NumberedTerms,
+    texts: Texts,
 }
 
 impl Own {
     fn number(&mut self, terms: &[TermId]) -> Result<Vec<Id>> {
-        let hash = |TermId([kind, rest @ ..]): &TermId| {
-            (self.encoded.hasher().hash_one((u128::from_le_bytes(*rest), kind)) >> 32) as u32
-        };
-        let mut numbers: Vec<u32> = terms.iter().map(hash).collect();
-        self.ids.insert(
-            &mut numbers,
-            &mut self.terms,
-            |own, i, number| own[number] == terms[i],
-            |own, i| own.push(terms[i]),
-        );
+        if self.id_at(self.terms.len() as u32) as usize + terms.len() > ID_MAX {
+            return Err(QueryError::Limit("it holds billions of different terms; make it more selective".into()));
+        }
+        let mut numbers = self.terms.number(terms)?;
         numbers.iter_mut().for_each(|number| *number = self.id_at(*number));
-        self.account().map(|()| numbers)
+        Ok(numbers)
     }
 
     /// The id of the term at a position.
@@ -85,11 +76,18 @@ impl Own {
         if id < self.released.start { id } else { id + (self.released.end - self.released.start) }
     }
 
-    /// The term with an id that is not released; anything for an unbound one.
+    /// The inverse of [`Own::id_at`], for ids that are not released.
     #[inline]
-    fn term(&self, id: Id) -> TermId {
-        let skipped = if id < self.released.start { 0 } else { self.released.end - self.released.start };
-        *self.terms.get((id - self.first - skipped) as usize).unwrap_or(&TermId::DEFAULT_GRAPH)
+    fn positions(&self) -> impl Fn(&Id) -> u32 + use<> {
+        let first = self.first;
+        let released = self.released.clone();
+        move |id| id - first - if *id < released.start { 0 } else { released.end - released.start }
+    }
+
+    /// The terms with some of its ids; anything for unbound ones.
+    fn term_ids(&mut self, ids: &[Id]) -> Result<Vec<TermId>> {
+        self.check_unreleased(ids)?;
+        self.terms.terms(ids.iter().map(self.positions()))
     }
 
     fn check_unreleased(&self, ids: &[Id]) -> Result<()> {
@@ -101,19 +99,15 @@ impl Own {
     }
 
     fn bytes(&self) -> usize {
-        (self.terms.len() + self.encoded.len()) * ENTRY_BYTES + self.text_bytes
-    }
-
-    fn account(&mut self) -> Result<()> {
-        self.held.resize(self.bytes())
+        self.terms.len() * numbered::TERM_BYTES + self.texts.bytes()
     }
 }
 
 impl<'a> Ids<'a> {
-    pub(super) fn new(dictionary: Option<&'a dyn Dictionary>, held: Held) -> Ids<'a> {
-        let (terms, ids, encoded) = Default::default();
+    pub(super) fn new(dictionary: Option<&'a dyn Dictionary>, room: Room) -> Ids<'a> {
         let first = dictionary.map_or(0, Dictionary::ids);
-        let own = Mutex::new(Own { first, released: 0..0, terms, ids, encoded, text_bytes: 0, held });
+        let terms = NumberedTerms::new(room.clone(), "its terms");
+        let own = Mutex::new(Own { first, released: 0..0, terms, texts: Texts::new(room) });
         Ids { dictionary, first_own: first, own }
     }
 
@@ -138,27 +132,17 @@ impl<'a> Ids<'a> {
 
     /// Makes room for so many more terms that the dictionary lacks.
     pub(super) fn reserve(&self, more: usize) {
-        let own = &mut *self.own();
-        own.ids.reserve(more);
-        own.terms.reserve(more);
+        self.own().terms.reserve(more);
     }
 
     /// The terms with some ids; anything for unbound ones.
     pub fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
-        let Some(dictionary) = self.dictionary else {
-            let own = self.own();
-            own.check_unreleased(ids)?;
-            return Ok(ids.iter().map(|id| own.term(*id)).collect());
-        };
+        let Some(dictionary) = self.dictionary else { return self.own().term_ids(ids) };
         let mut terms = dictionary.term_ids(ids)?;
         if self.has_own(ids) {
-            let own = self.own();
-            own.check_unreleased(ids)?;
-            terms
-                .iter_mut()
-                .zip(ids)
-                .filter(|(_, id)| **id >= self.first_own)
-                .for_each(|(term, id)| *term = own.term(*id));
+            let (rows, own): (Vec<usize>, Vec<Id>) =
+                ids.iter().copied().enumerate().filter(|(_, id)| *id >= self.first_own).unzip();
+            rows.into_iter().zip(self.own().term_ids(&own)?).for_each(|(row, term)| terms[row] = term);
         }
         Ok(terms)
     }
@@ -168,8 +152,8 @@ impl<'a> Ids<'a> {
         let Some(dictionary) = self.dictionary.filter(|_| !self.has_own(ids)) else {
             return Ok(self.term_ids(ids)?.iter().map(|term| range.contains(term)).collect());
         };
-        let range = dictionary.ids_in(range)?;
-        Ok(ids.iter().map(|id| range.contains(id)).collect())
+        let set = dictionary.ids_in(range)?;
+        Ok(ids.iter().map(|id| set.contains(*id)).collect())
     }
 
     fn has_own(&self, ids: &[Id]) -> bool {
@@ -195,14 +179,15 @@ impl<'a> Ids<'a> {
     /// The id of a term whose text is kept. A triple term that nests too deep is unbound.
     pub(super) fn add(&self, term: impl Into<oxrdf::Term>) -> Result<Id> {
         let Ok(term) = from_oxrdf(term.into()) else { return Ok(UNBOUND) };
-        let term_id = TermId::of(&term);
-        let (id, own) = (self.number([term_id])?[0], &mut *self.own());
-        if !term_id.is_inline()
-            && let Entry::Vacant(entry) = own.encoded.entry(id)
-        {
-            own.text_bytes += entry.insert(codec::encode(&term).into()).len();
+        self.add_encoded(TermId::of(&term), || codec::encode(&term))
+    }
+
+    /// The same, given the term's id and a way to its encoding.
+    pub(super) fn add_encoded(&self, term: TermId, encode: impl FnOnce() -> Vec<u8>) -> Result<Id> {
+        let id = self.number([term])?[0];
+        if !term.is_inline() {
+            self.own().texts.add(id, term, encode)?;
         }
-        own.account()?;
         Ok(id)
     }
 
@@ -213,15 +198,23 @@ impl<'a> Ids<'a> {
             Some(dictionary) if id < self.first_own => dictionary.term_id(id),
             _ => {
                 assert_ne!(id, UNBOUND, "an unbound variable has no term");
-                let own = self.own();
-                own.check_unreleased(&[id]).map(|()| own.term(id))
+                let own = &mut *self.own();
+                own.check_unreleased(&[id])?;
+                own.terms.term(own.positions()(&id))
             }
         }
     }
 
-    /// Reads the encoded terms that [`Ids::add`] has kept.
-    pub(super) fn with_encoded<T>(&self, read: impl FnOnce(&HashMap<Id, Box<[u8]>>) -> T) -> T {
-        read(&self.own().encoded)
+    /// Moves the terms that [`Ids::add`] has kept from `wanted` to `found`, until that is full.
+    pub(super) fn read_kept(&self, wanted: &mut Vec<(Id, TermId)>, found: &mut EncodedTerms) -> Result<()> {
+        self.own().texts.read(wanted, found)
+    }
+
+    /// One encoded term, if [`Ids::add`] has kept it.
+    pub(super) fn kept(&self, id: Id) -> Result<Option<Vec<u8>>> {
+        let mut found = EncodedTerms::default();
+        self.read_kept(&mut vec![(id, self.term_id(id)?)], &mut found)?;
+        Ok(found.get(id).map(<[u8]>::to_vec))
     }
 
     /// The next id that will be given out.
@@ -241,20 +234,14 @@ impl<'a> Ids<'a> {
         assert!(own.released.is_empty() || own.released.start == end, "another release has kept other ids");
 
         let survivors = Vec::from_iter(survivors.filter(|id| (end..UNBOUND).contains(&**id)));
-        let surviving_terms = Vec::from_iter(survivors.iter().map(|id| own.term(**id)));
-        let mut released_texts: HashMap<_, _> = own.encoded.extract_if(|id, _| *id >= end).collect();
+        let surviving_terms = own.term_ids(&Vec::from_iter(survivors.iter().map(|id| **id)))?;
+        let constants = own.terms.terms(0..end - own.first)?;
 
-        let terms = std::mem::take(&mut own.terms);
-        own.ids = Numbering::default();
+        own.terms.clear();
         own.released = end..if next <= SKIPPED_MAX { next } else { end };
-        own.number(&terms[..(end - own.first) as usize])?;
-        for (id, new_id) in survivors.into_iter().zip(own.number(&surviving_terms)?) {
-            own.encoded.extend(released_texts.remove(id).map(|text| (new_id, text)));
-            *id = new_id;
-        }
-
-        own.text_bytes = own.encoded.values().map(|text| text.len()).sum();
-        own.account()
+        own.number(&constants)?;
+        let new_ids = own.number(&surviving_terms)?;
+        own.texts.release(end, survivors.into_iter().zip(new_ids).map(|(id, new)| (std::mem::replace(id, new), new)))
     }
 
     fn own(&self) -> MutexGuard<'_, Own> {
@@ -265,12 +252,12 @@ impl<'a> Ids<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{MEMORY_BYTES, Memory, Pool};
+    use crate::Limits;
     use oxrdf::NamedNode;
 
     #[test]
     fn a_released_id_stands_for_no_term_and_a_survivor_keeps_its_text() {
-        let ids = Ids::new(None, Memory::new(MEMORY_BYTES, Pool::default()).hold("its terms"));
+        let ids = Ids::new(None, Room::of(&Limits::default(), &Default::default()));
         let add = |name: &str| ids.add(NamedNode::new_unchecked(format!("x:{name}"))).unwrap();
         let constant = add("constant");
         let end = ids.end();
@@ -283,6 +270,6 @@ mod tests {
         assert!(![survivor, add("new"), add("released")].contains(&released));
         assert!(ids.term_id(released).is_err() && ids.term_ids(&[released]).is_err());
         assert_eq!(ids.term_ids(&[constant, survivor]).unwrap(), terms);
-        assert!(ids.with_encoded(|texts| texts.contains_key(&survivor)));
+        assert!(ids.kept(survivor).unwrap().is_some());
     }
 }

@@ -1,0 +1,151 @@
+//! Work that finishes in the views has the results of the oracle, and sends little.
+
+use crate::cluster::Cluster;
+use beam_engine::testing::Database;
+use beam_engine::testing::differential::{difference, iri};
+use beam_wire::env::{Size, Sizes};
+use oxrdf::{Dataset, GraphName, Literal, Quad, Term};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+use std::collections::BTreeSet;
+
+/// Nodes with links, a number and a long text. Node 0 and the number 0 are frequent objects, if `skew` is high.
+pub fn network(seed: u64, nodes: usize, skew: f64) -> Dataset {
+    let mut chance = StdRng::seed_from_u64(seed);
+    let node = |number: usize| iri(&format!("n{number}"));
+    let mut facts = Dataset::new();
+    for number in 0..nodes {
+        for predicate in ["p", "p", "q", "r", "n", "t"] {
+            let other = if predicate != "q" && chance.random_bool(skew) { 0 } else { chance.random_range(0..nodes) };
+            let object: Term = match predicate {
+                "n" => Literal::from(other as i64 % 16).into(),
+                "t" => Literal::from(format!("a text that is too long for its id, number {other}")).into(),
+                _ => node(other).into(),
+            };
+            for (graph, share) in [(GraphName::DefaultGraph, 0.85), (iri("g").into(), 0.15)] {
+                if chance.random_bool(share) {
+                    facts.insert(&Quad::new(node(number), iri(predicate), object.clone(), graph));
+                }
+            }
+        }
+    }
+    facts
+}
+
+/// A query whose patterns are mostly around `?c`.
+pub fn generated(chance: &mut StdRng) -> String {
+    let firsts = [
+        "?c :p ?a",
+        "?a :p ?c",
+        "?a :q ?c",
+        "?a ?v ?c",
+        "?c ?v ?a",
+        "?a :n ?c",
+        "?a :t ?c",
+        "{ ?a :r ?c } UNION { ?c :q ?a }",
+    ];
+    let parts = [
+        "",
+        "",
+        "?b :q ?c",
+        "?c :q ?b",
+        "?c :n ?k",
+        "?c :r :n0",
+        "?c :r ?a",
+        "?a :r ?c",
+        "?a :n ?k",
+        "?c :p ?c",
+        "OPTIONAL { ?b :q ?c }",
+        "OPTIONAL { ?c :n ?k FILTER(?k > 2) }",
+        "MINUS { ?d :r ?c }",
+        "FILTER EXISTS { ?d :p ?c }",
+        "FILTER NOT EXISTS { ?c :q ?d }",
+        "?c :t ?t FILTER(CONTAINS(?t, '1'))",
+        "FILTER(STRENDS(STR(?a), '2'))",
+        "FILTER(?c IN (:n0, :n1, :n2, 0))",
+        "VALUES ?c { :n0 :n3 :n4 :n5 0 1 }",
+        "{ SELECT ?c (COUNT(*) AS ?k) { ?d :r ?c } GROUP BY ?c }",
+    ];
+    let forms = [
+        "SELECT * { BODY }",
+        "SELECT DISTINCT ?c ?a { BODY }",
+        "SELECT DISTINCT ?c { BODY } ORDER BY DESC(?c) LIMIT 3",
+        "SELECT (COUNT(*) AS ?x) (SUM(?k) AS ?y) { BODY }",
+        "SELECT ?c (COUNT(*) AS ?x) (MAX(?k) AS ?y) { BODY } GROUP BY ?c HAVING(COUNT(*) > 1)",
+        "SELECT ?c (COUNT(DISTINCT ?a) AS ?x) { BODY } GROUP BY ?c ORDER BY DESC(?x) STR(?c) LIMIT 3",
+        "SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c ORDER BY DESC(?x) ?c OFFSET 1 LIMIT 3",
+        "SELECT ?c ?a (COUNT(*) AS ?x) { BODY FILTER(isIRI(?a)) } GROUP BY ?c ?a ORDER BY DESC(?x) ?a ?c LIMIT 3",
+        "SELECT ?v (COUNT(DISTINCT ?c) AS ?x) (COUNT(?b) AS ?y) { BODY } GROUP BY ?v",
+        "SELECT (COUNT(DISTINCT ?c) AS ?x) (MIN(?k) AS ?y) (ROUND(100 * AVG(?k)) AS ?z) { BODY }",
+        "SELECT (COUNT(DISTINCT *) AS ?x) { BODY }",
+        "SELECT (COUNT(*) AS ?x) { SELECT DISTINCT ?c ?a { BODY } }",
+        "SELECT ?x (COUNT(*) AS ?y) { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } GROUP BY ?x",
+        "SELECT ?x (COUNT(*) AS ?y) { BODY BIND(CONCAT('a computed text, \\'', SUBSTR(STR(?c), 1, 21)) AS ?x) } GROUP BY ?x",
+        "SELECT ?c (STRLEN(GROUP_CONCAT(STR(?c); SEPARATOR='\\n')) AS ?x) (MIN(STR(?a)) AS ?y) { BODY } GROUP BY ?c",
+        "SELECT * { ?e :q ?c { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } }",
+        "SELECT * { BODY . ?e :q ?a . ?e :n ?x }",
+    ];
+    let body = [&firsts[..], &parts, &parts].map(|choices| *choices.choose(chance).unwrap());
+    let body = Vec::from_iter(body.into_iter().filter(|part| !part.is_empty())).join(" . ");
+    forms.choose(chance).unwrap().replace("BODY", &body)
+}
+
+#[test]
+fn queries_around_a_centre_give_the_results_of_the_oracle_also_with_frequent_objects() {
+    for (partitions, skew) in [(2, 0.0), (3, 0.5), (5, 0.4)] {
+        let mut chance = StdRng::seed_from_u64(partitions as u64);
+        let mut cluster = Cluster::start(partitions);
+        let mut plans = String::new();
+        for round in 0..2 {
+            let facts = network(round, 40, skew);
+            cluster.replace(&facts);
+            cluster.set_union(round == 1);
+            for number in 0..120 {
+                let query = generated(&mut chance);
+                assert_eq!(difference(&query, &facts, &cluster), None, "{partitions} partitions");
+                if number % 4 == 0 {
+                    plans.extend(cluster.analyze(&query).into_iter().map(|operator| operator.label));
+                }
+            }
+        }
+        assert!(plans.contains("in each partition") && plans.contains("by object"), "{plans}");
+        assert_eq!(cluster.sizes.never_reached().contains(&Size::FrequentFacts), skew == 0.0);
+    }
+}
+
+#[test]
+fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
+    let mut cluster = Cluster::with(4, None, Sizes::default());
+    let facts = network(1, 2000, 0.0);
+    cluster.replace(&facts);
+    let traffic = |query: &str| {
+        assert_eq!(difference(query, &facts, &cluster), None);
+        cluster.analyze(query).into_iter().flat_map(|operator| operator.traffic)
+    };
+    for query in [
+        "SELECT (COUNT(*) AS ?n) { ?a :p ?c . ?c :q ?b }",
+        "SELECT (COUNT(*) AS ?n) { SELECT DISTINCT ?s ?o { ?s ?p ?o } }",
+        "SELECT ?s (COUNT(*) AS ?n) { ?s ?p ?o } GROUP BY ?s ORDER BY DESC(?n) ?s LIMIT 3",
+        "SELECT ?o { ?s :p ?o } GROUP BY ?o HAVING(COUNT(*) > 6)",
+        "SELECT ?p (COUNT(DISTINCT ?o) AS ?n) { ?s ?p ?o } GROUP BY ?p",
+        "SELECT ?s { ?s :t ?text FILTER(CONTAINS(?text, 'number 177')) }",
+    ] {
+        // The ids of one predicate's subjects alone would take 30,000 bytes.
+        let bytes: u64 = traffic(query).map(|view| view.bytes).sum();
+        assert!((1..4000).contains(&bytes), "{bytes} bytes for {query}");
+    }
+
+    for node in 100..110 {
+        let operators = cluster.analyze(&format!("ASK {{ ?s :p :n{node} }}"));
+        let asked = operators.into_iter().flat_map(|operator| operator.traffic);
+        let partition_of = |view: &str| view.trim_start_matches("view-").parse::<usize>().unwrap() / 2;
+        assert_eq!(BTreeSet::from_iter(asked.map(|asked| partition_of(asked.view.as_str()))).len(), 1);
+    }
+    let requests = |node: usize| {
+        let query = format!("ASK {{ ?s {} {} }}", iri("p"), iri(&format!("n{node}")));
+        let summary = cluster.runtime.block_on(cluster.client.query_all(&query, cluster.position)).unwrap().summary;
+        summary.requests - summary.hedges
+    };
+    assert_eq!((110..120).map(requests).min(), Some(2), "one to count its facts, and one to read them");
+}
