@@ -8,12 +8,15 @@ parts:
   broad    101 kinds of queries and updates on generated facts, compared with Virtuoso
   wordnet  24 queries on WordNet, and its load, compared with Virtuoso; needs --wordnet
   http     small queries and a large result over HTTP, compared with the SDK and with oxigraph
+  scale    the CPU time of the busiest process with 1, 2, 4 and 8 partitions, on WordNet if it is given
+  strained queries on WordNet beside writes, in several segments, and with a small cache; needs --wordnet
+  small    point queries and conditional writes of `beam serve`, compared with oxigraph
   wan      writes and reads in three datacenters, compared with their round trips and with etcd
   cuts     the pause of writes when the leader or its datacenter is lost
   storage  load rate, disk space and restart of a view, compared with Virtuoso and oxigraph
 
-`http` and `storage` use WordNet if it is given, and generated facts otherwise. By default all parts but `storage` run,
-in about 10 minutes on 2 cores. With --full all parts run, with more turns.
+`http`, `small` and `storage` use WordNet if it is given, and generated facts otherwise. By default all parts but
+`storage` run, in about 20 minutes on 2 cores. With --full all parts run, with more turns.
 If a part fails, the others still run, and the exit code is 1.
 """
 
@@ -117,6 +120,9 @@ class Part:
         self.run("broad", *GENERATED, "--write", self.path(directory, "generated"))
         return self.path(directory / "facts.nq", "generated/facts.nq")
 
+    def queries(self) -> str:
+        return self.path(self.options.wordnet / "queries", "QUERIES")
+
     def unless_full(self, *arguments: str) -> list[str]:
         return [] if self.options.full else list(arguments)
 
@@ -151,9 +157,8 @@ def broad(part: Part) -> Iterator[str]:
 
 
 def wordnet(part: Part) -> Iterator[str]:
-    queries = part.path(part.options.wordnet / "queries", "QUERIES")
     sizes = part.unless_full("--partitions", "1")
-    document = part.measure("query", part.facts(), queries, *sizes, *part.peer("virtuoso"))
+    document = part.measure("query", part.facts(), part.queries(), *sizes, *part.peer("virtuoso"))
     yield from rows_named("geometric mean|loaded|results equal|differs", document)
 
 
@@ -161,6 +166,20 @@ def http(part: Part) -> Iterator[str]:
     sizes = part.unless_full("--turns", "5", "--in-flight", "1,16,32,128")
     document = part.measure("http", part.facts(), *sizes, *part.peer("oxigraph"))
     yield from rows_named(", 1 in flight|at its best|turn by turn|a result of", document)
+
+
+def scale(part: Part) -> Iterator[str]:
+    workload = [part.facts(), part.queries()] if part.options.wordnet else GENERATED
+    yield from rows_named("^all queries|^busiest", part.measure("scale", *workload))
+
+
+def strained(part: Part) -> Iterator[str]:
+    document = part.measure("query", part.facts(), part.queries(), "--partitions", "1", "--strained")
+    yield from rows_named("geometric mean", document)
+
+
+def small(part: Part) -> Iterator[str]:
+    yield from rows_named("", part.measure("small", part.facts(), *part.peer("oxigraph")))
 
 
 def wan(part: Part) -> Iterator[str]:
@@ -196,7 +215,7 @@ def storage(part: Part) -> Iterator[str]:
 
 
 PARTS: dict[str, Callable[[Part], Iterator[str]]] = {
-    part.__name__: part for part in (broad, wordnet, http, wan, cuts, storage)
+    part.__name__: part for part in (broad, wordnet, http, scale, strained, small, wan, cuts, storage)
 }
 
 
@@ -250,12 +269,13 @@ def parse_options() -> argparse.Namespace:
         parser.error(f"{options.bench} is missing: run `cargo build --release -p beam-bench`")
     if unknown := set(options.parts) - set(PARTS):
         parser.error(f"there is no part {min(unknown)}: choose from {', '.join(PARTS)}")
-    if "wordnet" in options.parts and not options.wordnet:
-        parser.error("the part wordnet needs --wordnet")
+    if {"wordnet", "strained"} & set(options.parts) and not options.wordnet:
+        parser.error("the parts wordnet and strained need --wordnet")
     if options.wordnet and not (options.wordnet / "oewn.nt.zst").is_file():
         parser.error(f"{options.wordnet} has no oewn.nt.zst")
 
-    is_default = {"wordnet": options.wordnet is not None, "storage": options.full}
+    has_wordnet = options.wordnet is not None
+    is_default = {"wordnet": has_wordnet, "strained": has_wordnet, "storage": options.full}
     options.parts = options.parts or [name for name in PARTS if is_default.get(name, True)]
     return options
 

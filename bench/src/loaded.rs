@@ -43,7 +43,11 @@ impl Beam {
             let roles: &[Role] = if i == 1 { &[Role::View, Role::Api] } else { &[Role::View] };
             topology = topology.node(&format!("data-{i}"), "a", roles).partition(i, partitions);
         }
-        let nodes = logs::start(topology).await?;
+        Beam::of(logs::start(topology).await?).await
+    }
+
+    /// Waits until some nodes answer queries.
+    pub async fn of(nodes: Processes) -> Result<Beam> {
         let client = operator::client(&nodes, PATIENCE).await?;
         let beam = Beam { client, load_seconds: 0.0, nodes };
         beam.applied().await?;
@@ -52,7 +56,7 @@ impl Beam {
 
     /// Loads a file in many transactions, and waits until they are applied.
     pub async fn load(&self, file: &Path) -> Result<()> {
-        load(&self.client, batches(open(file, None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
+        load_file(&self.client, file).await?;
         self.applied().await
     }
 
@@ -81,4 +85,10 @@ impl Beam {
     pub fn start_gateway(&self) -> Result<Server> {
         Server::start(&mut self.nodes.home.command(&["http", "--listen"]))
     }
+}
+
+/// Loads a file in many transactions.
+pub async fn load_file(client: &Client, file: &Path) -> Result<()> {
+    load(client, batches(open(file, None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
+    Ok(())
 }

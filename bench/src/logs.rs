@@ -9,6 +9,7 @@ use beam_wire::topology::Node;
 use beam_wire::{LogIndex, Role};
 use bytes::Bytes;
 use futures::StreamExt;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The highest rate of copies that a topology allows: faster than any machine.
@@ -31,8 +32,17 @@ pub async fn start(topology: TopologyBuilder) -> Result<Processes> {
 
 /// As [`start`], for some of the nodes.
 pub async fn start_only(topology: TopologyBuilder, is_started: impl Fn(&Node) -> bool) -> Result<Processes> {
+    start_program(std::env::current_exe()?, topology, is_started).await
+}
+
+/// As [`start_only`], with another program.
+pub async fn start_program(
+    program: PathBuf,
+    topology: TopologyBuilder,
+    is_started: impl Fn(&Node) -> bool,
+) -> Result<Processes> {
     let topology = topology.build_on_loopback()?;
-    let mut processes = Processes::prepare(std::env::current_exe()?, topology.clone()).await?;
+    let mut processes = Processes::prepare(program, topology.clone()).await?;
     topology.nodes.iter().filter(|node| is_started(node)).try_for_each(|node| processes.run(&node.name))?;
     Operator::of(&processes).wait_for_first_leader().await.with_context(|| processes.describe())?;
     Ok(processes)

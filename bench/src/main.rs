@@ -35,6 +35,7 @@ mod repartition;
 mod restart;
 mod segments;
 mod shared_scan;
+mod small;
 mod text;
 mod traffic;
 mod turns;
@@ -97,18 +98,23 @@ enum Bench {
     Wan(wan::Args),
     /// Query over HTTP: small queries a second and MB/s of a large result, compared with the SDK and with oxigraph
     Http(http::Args),
+    /// Ask `beam serve` for single facts, and change them, from one client: rates and CPU time, compared with oxigraph
+    Small(small::Args),
     /// Load, restart, copy and read one view at several sizes, compared with Virtuoso and oxigraph
     Segments(segments::Args),
     /// Run a directory of queries at several sizes and numbers of partitions, compared with Virtuoso and oxigraph
     Query(query::Args),
     /// Run a hundred kinds of queries and updates on generated facts over HTTP, compared with Virtuoso
     Broad(query::broad::Args),
+    /// Load and query with 1, 2, 4 and 8 partitions: CPU time of the busiest process and of all, bytes and requests
+    Scale(query::scale::Args),
 }
 
 fn main() -> ExitCode {
     // Benchmarks start nodes, gateways, backups and `beam log` as child processes of this program.
     if std::env::args().nth(1).is_some_and(|first| {
         first == "node"
+            || first == "serve"
             || first == "log"
             || first == "backup"
             || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
@@ -144,9 +150,11 @@ fn bench() -> anyhow::Result<()> {
         Bench::Shacl(args) => university::shacl::run(args)?,
         Bench::Upgrade(args) => upgrade::run(args)?,
         Bench::Http(args) => http::run(args)?,
+        Bench::Small(args) => small::run(args)?,
         Bench::Segments(args) => segments::run(args)?,
         Bench::Query(args) => query::run(args)?,
         Bench::Broad(args) => query::broad::run(args)?,
+        Bench::Scale(args) => query::scale::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };
     if figures.figures.is_empty() {

@@ -122,7 +122,7 @@ fn run(command: &mut Command) -> Result<String> {
 /// A process that listens. It is killed when this is dropped.
 pub struct Server {
     pub address: SocketAddr,
-    _process: Process,
+    pub process: Process,
 }
 
 impl Server {
@@ -135,6 +135,6 @@ impl Server {
     fn start_at(command: &mut Command, address: SocketAddr) -> Result<Server> {
         let mut process = Process::spawn(command)?;
         process.wait_until("a server listens", |_| TcpStream::connect(address).is_ok())?;
-        Ok(Server { address, _process: process })
+        Ok(Server { address, process })
     }
 }

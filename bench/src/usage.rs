@@ -19,11 +19,16 @@ pub fn allocated_bytes(directory: &Path) -> Result<u64> {
 
 /// CPU time of a process, on all cores.
 pub fn cpu_seconds(process: &Process) -> Result<f64> {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", process.id()))?;
-    // The name, in brackets, may hold spaces.
-    let (_, fields) = stat.rsplit_once(") ").context("a process has a name")?;
-    let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()?;
-    Ok(ticks / rustix::param::clock_ticks_per_second() as f64)
+    let clock = nix::time::clock_getcpuclockid(nix::unistd::Pid::from_raw(process.id().try_into()?))?;
+    Ok(Duration::from(clock.now()?).as_secs_f64())
+}
+
+/// The bytes that all processes of the machine have sent over the loopback interface, with their headers.
+pub fn loopback_bytes() -> Result<f64> {
+    let interfaces = std::fs::read_to_string("/proc/net/dev")?;
+    let counters = interfaces.lines().find_map(|line| line.trim_start().strip_prefix("lo:"));
+    let bytes = counters.and_then(|counters| counters.split_whitespace().next());
+    Ok(bytes.context("the kernel reports no loopback interface")?.parse()?)
 }
 
 /// Waits until a view has merged all that it will: it has hardly used the CPU for five seconds.

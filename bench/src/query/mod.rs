@@ -5,7 +5,10 @@
 pub mod broad;
 mod content;
 mod document;
+mod layered;
+mod live;
 mod sample;
+pub mod scale;
 mod strained;
 mod union;
 mod variants;
@@ -52,7 +55,7 @@ pub struct Args {
     /// Instead of other servers, measure the union of this many named graphs, which have the same facts
     #[arg(long, value_name = "GRAPHS", value_parser = clap::value_parser!(u32).range(1..))]
     union: Option<u32>,
-    /// Instead of other servers, measure an eighth of the cache, and the time after 200 small updates
+    /// Instead of other servers, measure a cache of 16 MiB, 8 % of new facts, 100 small writes a second, and several equal segments
     #[arg(long, conflicts_with = "union")]
     strained: bool,
     #[command(flatten)]
@@ -100,6 +103,7 @@ pub fn run(args: Args) -> Result<Figures> {
         }
         if args.strained {
             runtime.block_on(strained::compare(&args, &dataset, &queries, &mut figures))?;
+            layered::compare(&dataset, &queries, &mut figures)?;
             continue;
         }
         let mut baselines = Vec::new();

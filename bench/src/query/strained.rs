@@ -1,55 +1,59 @@
-//! The same facts in three clusters that take turns: one at rest, one with an eighth of its cache, and one that has just applied small
-//! updates.
+//! The same facts in clusters that take turns: one at rest, one with a small cache, one that has grown by 8 %, and one
+//! that takes small writes all the time. So the CPU time of those writes slows all of them alike.
 
-use super::{Args, Memory, Query, ask_all, start, time};
+use super::live::{SmallWrites, start_grown};
+use super::{Args, Memory, Query, ask_all, geometric_mean, start, time};
 use crate::dataset::Dataset;
 use crate::figures::Figures;
-use crate::loaded::Beam;
 use crate::way::Way;
 use anyhow::{Context, Result, ensure};
-use beam_rdf::read::{Quad, open};
-use beam_wire::Term;
+use futures::FutureExt;
+use futures::future::try_join;
+use std::cell::Cell;
 
-const UPDATES: u64 = 200;
-const CASES: [&str; 2] = ["an eighth of the cache", "after small updates"];
+const SMALL_CACHE_MIB: u32 = 16;
+const CASES: [&str; 3] = ["a cache of 16 MiB", "8 % of new facts", "100 writes a second"];
 
 pub async fn compare(args: &Args, dataset: &Dataset, queries: &[Query], figures: &mut Figures) -> Result<()> {
+    let file = &dataset.file();
     for partitions in args.partitions.iter().copied() {
-        let mut clusters = Vec::new();
-        for cache_mib in [args.memory.cache_mib, args.memory.cache_mib / 8, args.memory.cache_mib] {
-            clusters.push(start(Memory { cache_mib, ..args.memory }, &dataset.file(), partitions).await?);
-        }
-        let ways: Vec<Way> = clusters.iter().map(|beam| Way::Sdk(beam.client.clone())).collect();
-        let expected = ask_all(&ways[0], queries).await?;
-        ensure!(ask_all(&ways[1], queries).await?.contents == expected.contents, "a small cache changes a result");
-        ask_all(&ways[2], queries).await?;
-        update(&clusters[2], dataset).await?;
+        let resting = start(args.memory, file, partitions).await?;
+        let small = start(Memory { cache_mib: SMALL_CACHE_MIB * partitions, ..args.memory }, file, partitions).await?;
+        let grown = start_grown(args.memory, file, partitions).await?;
+        let written = start(args.memory, file, partitions).await?;
+        let ways = [&resting, &small, &grown, &written].map(|beam| Way::Sdk(beam.client.clone()));
 
-        let (size, mut log_ratios) = (format!("{:.1} M in {partitions}", dataset.facts as f64 / 1e6), [0.0; 2]);
-        for query in queries {
-            let cases: Vec<_> = ways.iter().map(|way| (way, &*query.text)).collect();
-            let ms = time(&cases).await.with_context(|| query.name.clone())?;
-            for (i, case) in CASES.into_iter().enumerate() {
-                figures.add_to_row(&format!("{size}: {}", query.name), case, ms[i + 1], "ms", Some(("at rest", ms[0])));
-                log_ratios[i] += (ms[i + 1] / ms[0]).ln() / queries.len() as f64;
-            }
+        let is_timing = Cell::new(true);
+        let writes = SmallWrites::of(file)?;
+        let timing = time_all(&ways, queries).inspect(|_| is_timing.set(false));
+        let (times, ()) = try_join(timing, writes.run_while(&written, |_| is_timing.get())).await?;
+
+        let expected = ask_all(&ways[0], queries).await?;
+        for (way, case) in ways[1..].iter().zip(CASES) {
+            ensure!(ask_all(way, queries).await?.contents == expected.contents, "{case} change a result");
         }
-        for (case, log_ratio) in CASES.into_iter().zip(log_ratios) {
-            figures.add(format!("{size}: {case}, geometric mean"), 100.0 * log_ratio.exp(), "% of at rest");
-        }
+        add_figures(&format!("{:.1} M in {partitions}", dataset.facts as f64 / 1e6), queries, &times, figures);
     }
     Ok(())
 }
 
-/// Each update gives one fact a new subject. The facts lie all over the file.
-async fn update(beam: &Beam, dataset: &Dataset) -> Result<()> {
-    let facts = open(&dataset.file(), None, 1)?.step_by(dataset.facts.div_ceil(UPDATES) as usize);
-    for (number, quad) in facts.enumerate() {
-        let (Quad { fact, graph }, mut update) = (quad?, beam.client.bulk().await?);
-        let [_, predicate, object] = fact.clone();
-        update.delete(fact, graph.clone()).await?;
-        update.insert([Term::Iri(format!("urn:updated:{number}")), predicate, object], graph).await?;
-        update.commit().await?;
+/// For each query, its time on each way.
+pub async fn time_all(ways: &[Way], queries: &[Query]) -> Result<Vec<Vec<f64>>> {
+    let mut times = Vec::new();
+    for query in queries {
+        let cases: Vec<_> = ways.iter().map(|way| (way, &*query.text)).collect();
+        times.push(time(&cases).await.with_context(|| query.name.clone())?);
     }
-    beam.applied().await
+    Ok(times)
+}
+
+fn add_figures(size: &str, queries: &[Query], times: &[Vec<f64>], figures: &mut Figures) {
+    let mean = |way: usize| geometric_mean(&Vec::from_iter(times.iter().map(|ms| ms[way])));
+    let means = Vec::from_iter((0..=CASES.len()).map(mean));
+    let names = queries.iter().map(|query| &*query.name).chain(["geometric mean"]);
+    for (name, ms) in names.zip(times.iter().chain([&means])) {
+        for (case, own) in CASES.into_iter().zip(&ms[1..]) {
+            figures.add_to_row(&format!("{size}: {name}"), case, *own, "ms", Some(("at rest", ms[0])));
+        }
+    }
 }

@@ -4,6 +4,8 @@
 //! SPARQLoscope, BSBM, WatDiv and LDBC, but are our own, so the figures cannot be compared with published ones.
 //! One seed determines the facts and all constants. Each execution has new constants, which all servers share.
 //!
+//! Beam is measured as a [database in use](super::live), and Virtuoso right after its bulk load.
+//!
 //! All servers run at the same time and take turns. A failure or a different answer becomes a figure, and the
 //! benchmark goes on. There is one client with one request at a time: throughput and cold caches are not measured.
 
@@ -13,12 +15,13 @@ mod chance;
 mod constants;
 mod generate;
 mod measure;
-mod population;
+pub(super) mod population;
 mod quads;
 mod report;
-mod template;
+pub(super) mod template;
 
-use super::{Memory, start};
+use super::Memory;
+use super::live::{self, SmallWrites};
 use crate::figures::Figures;
 use crate::peers::Peer;
 use crate::way::Way;
@@ -30,6 +33,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 use template::Template;
 
+/// Each cluster takes so many small writes after its load.
+const SMALL_WRITES: usize = 500;
 /// `--write` fills each template this many times.
 const WRITTEN_DRAWS: usize = 5;
 
@@ -98,7 +103,8 @@ async fn measure_size(
     let mut endpoints = vec![Endpoint { name: virtuoso.name.into(), queries: virtuoso.way(), updates: virtuoso.way() }];
     let mut clusters = Vec::new();
     for partitions in args.partitions.iter().copied() {
-        let beam = start(args.memory, &file, partitions).await?;
+        let beam = live::start_grown(args.memory, &file, partitions).await?;
+        SmallWrites::of(&file)?.run_while(&beam, |writes| writes < SMALL_WRITES).await?;
         let gateway = beam.start_gateway()?;
         eprintln!("Beam in {partitions}: loaded in {:.1} s", beam.load_seconds);
         endpoints.push(Endpoint {
@@ -138,7 +144,7 @@ fn write(directory: &Path, population: Population, templates: &[Template]) -> Re
 }
 
 /// Returns the path of the file.
-fn write_facts(directory: &Path, population: Population) -> Result<PathBuf> {
+pub(super) fn write_facts(directory: &Path, population: Population) -> Result<PathBuf> {
     let path = directory.join("facts.nq");
     let mut file = File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
     eprintln!("{} facts", generate::generate(population, &mut file)?);

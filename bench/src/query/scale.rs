@@ -1,0 +1,223 @@
+//! What more view servers gain. One log node, one api node and each view run in a process of their own.
+//!
+//! With a machine for each process, the busiest one sets the pace. So this measures CPU time, which says that even if
+//! the processes share two cores. All clusters run at once and take turns. The first one is the floor of the others,
+//! and their answers must have as many rows as its own.
+
+use super::broad::population::Population;
+use super::broad::template::Template;
+use super::broad::write_facts;
+use super::{geometric_mean, read_queries};
+use crate::figures::Figures;
+use crate::loaded::Beam;
+use crate::logs;
+use crate::turns::median;
+use crate::usage::{cpu_seconds, loopback_bytes};
+use anyhow::{Context, Result, ensure};
+use beam_client::Position;
+use beam_testbed::TopologyBuilder;
+use beam_wire::Role;
+use std::path::{Path, PathBuf};
+
+const FLOOR: &str = "the first cluster";
+/// A query is counted as slow if its busiest process takes more than this many times as long as in the first cluster.
+const RATIO_MAX: f64 = 2.0;
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// RDF: .nt .nq .ttl .trig .rdf, also .gz and .zst. Without it, the facts and queries are those of `broad`
+    #[arg(requires = "queries")]
+    file: Option<PathBuf>,
+    /// A directory of .rq files
+    queries: Option<PathBuf>,
+    /// The numbers of partitions to measure
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 2, 4, 8], value_parser = clap::value_parser!(u32).range(1..))]
+    partitions: Vec<u32>,
+    /// The size of the generated facts
+    #[arg(long, value_name = "MILLIONS", default_value_t = 2.0, conflicts_with = "file")]
+    facts: f64,
+    /// The seed of the generated facts and constants
+    #[arg(long, default_value_t = 1, conflicts_with = "file")]
+    seed: u64,
+    /// A figure is the median of this many runs
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
+    turns: u16,
+    /// Run the nodes with this `beam`, to compare releases
+    #[arg(long, value_name = "PATH")]
+    program: Option<PathBuf>,
+}
+
+/// A query with its text in each turn. The first turn only warms the caches.
+struct Case {
+    name: String,
+    texts: Vec<String>,
+}
+
+/// What a cluster has spent on some work.
+#[derive(Clone)]
+struct Spent {
+    /// The CPU time of each process: the log node, the api node, and then the views.
+    cpu_ms: Vec<f64>,
+    /// The bytes between all processes, including the client.
+    bytes: f64,
+    /// The requests of the api node to views.
+    requests: f64,
+}
+
+pub fn run(args: Args) -> Result<Figures> {
+    ensure!(args.facts.is_finite() && args.facts > 0.0, "--facts takes a number above 0");
+    let home = tempfile::tempdir()?;
+    let (file, cases) = workload(&args, home.path())?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(measure(&args, &file, &cases))
+}
+
+/// The file of facts and the queries. Generated facts are written to a directory.
+fn workload(args: &Args, directory: &Path) -> Result<(PathBuf, Vec<Case>)> {
+    let turns = usize::from(args.turns) + 1;
+    if let (Some(file), Some(queries)) = (&args.file, &args.queries) {
+        let queries = read_queries(queries)?.into_iter();
+        let cases = queries.map(|query| Case { name: query.name, texts: vec![query.text; turns] });
+        return Ok((file.clone(), cases.collect()));
+    }
+
+    let population = Population { millions: args.facts, seed: args.seed };
+    let mut cases = Vec::new();
+    for template in Template::all().filter(|template| !template.is_update()) {
+        let texts = (0..turns).map(|turn| Ok(template.draw(population, turn)?.text)).collect::<Result<_>>()?;
+        cases.push(Case { name: template.name, texts });
+    }
+    Ok((write_facts(directory, population)?, cases))
+}
+
+async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
+    let mut figures = Figures::new("scale");
+    let mut clusters = Vec::new();
+    let mut loads = Vec::new();
+    for partitions in &args.partitions {
+        let beam = start(args, *partitions).await?;
+        let before = Spent::so_far(&beam)?;
+        beam.load(file).await?;
+        beam.rest().await?;
+        loads.push(Spent::so_far(&beam)?.with(&before, |now, before| now - before));
+        clusters.push(beam);
+        eprintln!("Beam in {partitions}: loaded");
+    }
+    add_rows(&mut figures, args, "load", &loads);
+
+    let mut by_case = Vec::new();
+    for case in cases {
+        let spent = run_case(&clusters, case).await.with_context(|| case.name.clone())?;
+        add_rows(&mut figures, args, &case.name, &spent);
+        by_case.push(spent);
+    }
+    add_totals(&mut figures, args, &by_case);
+    Ok(figures)
+}
+
+async fn start(args: &Args, partitions: u32) -> Result<Beam> {
+    let mut topology = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log]).node("api", "a", &[Role::Api]);
+    for i in 1..=partitions {
+        topology = topology.node(&format!("view-{i}"), "a", &[Role::View]).partition(i, partitions);
+    }
+    let program = args.program.clone().map_or_else(std::env::current_exe, Ok)?;
+    Beam::of(logs::start_program(program, topology, |_| true).await?).await
+}
+
+/// Returns the medians of each cluster.
+async fn run_case(clusters: &[Beam], case: &Case) -> Result<Vec<Spent>> {
+    let mut runs = vec![Vec::new(); clusters.len()];
+    for text in &case.texts {
+        let mut expected = None;
+        for (beam, runs) in clusters.iter().zip(&mut runs) {
+            let (rows, spent) = ask(beam, text).await?;
+            let expected = *expected.get_or_insert(rows);
+            ensure!(rows == expected, "one cluster returns {rows} rows, and the first one {expected}");
+            runs.push(spent);
+        }
+    }
+    Ok(runs.iter().map(|runs| Spent::median(&runs[1..])).collect())
+}
+
+/// Also returns the number of rows.
+async fn ask(beam: &Beam, query: &str) -> Result<(usize, Spent)> {
+    let before = Spent::so_far(beam)?;
+    let mut answer = beam.client.query(query, Position::Recent).await?;
+    let mut rows = 0;
+    while answer.next().await?.is_some() {
+        rows += 1;
+    }
+
+    let requests = answer.summary().context("the answer has no summary")?.requests.into();
+    let spent = Spent::so_far(beam)?.with(&before, |now, before| now - before);
+    Ok((rows, Spent { requests, ..spent }))
+}
+
+/// Adds a row for each cluster.
+fn add_rows(figures: &mut Figures, args: &Args, name: &str, spent: &[Spent]) {
+    for (partitions, own) in args.partitions.iter().zip(spent) {
+        let row = format!("{name} in {partitions}");
+        let floor = &spent[0];
+        figures.add_to_row(&row, "busiest", own.busiest_ms(), "ms", Some((FLOOR, floor.busiest_ms())));
+        figures.add_to_row(&row, "api node", own.cpu_ms[1], "ms", None);
+        figures.add_to_row(&row, "busiest view", highest(&own.cpu_ms[2..]), "ms", None);
+        figures.add_to_row(&row, "all", own.all_ms(), "ms", Some((FLOOR, floor.all_ms())));
+        figures.add_to_row(&row, "sent", own.bytes / 1e3, "kB", None);
+        figures.add_to_row(&row, "to views", own.requests, "requests", None);
+    }
+}
+
+/// `by_case` has what each cluster has spent on each query.
+fn add_totals(figures: &mut Figures, args: &Args, by_case: &[Vec<Spent>]) {
+    let of_cluster = |cluster: usize| by_case.iter().map(move |spent| spent[cluster].clone());
+    let sum = |cluster| of_cluster(cluster).reduce(|sum, spent| sum.with(&spent, |a, b| a + b));
+    add_rows(figures, args, "all queries", &Vec::from_iter((0..args.partitions.len()).filter_map(sum)));
+
+    let busiest = |cluster| Vec::from_iter(of_cluster(cluster).map(|spent| spent.busiest_ms()));
+    let floors = busiest(0);
+    for (cluster, partitions) in args.partitions.iter().enumerate().skip(1) {
+        let own = busiest(cluster);
+        let name = format!("busiest in {partitions}, geometric mean");
+        figures.add_beside(name, geometric_mean(&own), "ms", (FLOOR, geometric_mean(&floors)));
+        let slow = own.iter().zip(&floors).filter(|(own, floor)| **own > RATIO_MAX * **floor).count();
+        figures.add(format!("busiest in {partitions}, above {RATIO_MAX}"), slow as f64, "queries");
+    }
+}
+
+impl Spent {
+    fn so_far(beam: &Beam) -> Result<Spent> {
+        let nodes = beam.nodes.topology.nodes.iter();
+        let cpu_ms = nodes.map(|node| Ok(1e3 * cpu_seconds(beam.nodes.process(&node.name)?)?));
+        Ok(Spent { cpu_ms: cpu_ms.collect::<Result<_>>()?, bytes: loopback_bytes()?, requests: 0.0 })
+    }
+
+    /// Combines each of its figures with that of another.
+    fn with(&self, other: &Spent, combine: fn(f64, f64) -> f64) -> Spent {
+        Spent {
+            cpu_ms: self.cpu_ms.iter().zip(&other.cpu_ms).map(|(own, other)| combine(*own, *other)).collect(),
+            bytes: combine(self.bytes, other.bytes),
+            requests: combine(self.requests, other.requests),
+        }
+    }
+
+    fn median(runs: &[Spent]) -> Spent {
+        let of = |figure: &dyn Fn(&Spent) -> f64| median(&mut Vec::from_iter(runs.iter().map(figure)));
+        Spent {
+            cpu_ms: (0..runs[0].cpu_ms.len()).map(|process| of(&|run| run.cpu_ms[process])).collect(),
+            bytes: of(&|run| run.bytes),
+            requests: of(&|run| run.requests),
+        }
+    }
+
+    fn busiest_ms(&self) -> f64 {
+        highest(&self.cpu_ms)
+    }
+
+    fn all_ms(&self) -> f64 {
+        self.cpu_ms.iter().sum()
+    }
+}
+
+fn highest(values: &[f64]) -> f64 {
+    values.iter().copied().fold(0.0, f64::max)
+}
