@@ -212,15 +212,16 @@ fn a_scan_in_many_calls_reads_a_dictionary_that_does_not_fit_in_long_runs() {
 }
 
 #[test]
-fn terms_from_all_pages_stay_cached_although_the_pages_do_not_fit() {
+fn terms_from_all_zstd_pages_stay_cached_although_the_pages_do_not_fit() {
     let (mut builder, mut file) = (Builder::default(), Vec::new());
     let ids = Vec::from_iter((0..40_000).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))));
-    ids.iter().for_each(|id| builder.add_term(id, &id.0.repeat(4)));
+    // The first byte counts as the kind of a term, and no kind has enough terms for a table of symbols.
+    ids.iter().for_each(|id| builder.add_term(id, &id.0[1..].repeat(4)));
     builder.write(&mut file).unwrap();
     let file = Arc::new(Counted(file, AtomicU64::new(0)));
     let segment = Segment::open(file.clone(), &Memory::new(1 << 20)).unwrap();
     let locals = Vec::from_iter((0..segment.ids()).step_by(100));
-    let expected = Vec::from_iter(segment.term_ids(&locals).unwrap().iter().map(|id| id.0.repeat(4)));
+    let expected = Vec::from_iter(segment.term_ids(&locals).unwrap().iter().map(|id| id.0[1..].repeat(4)));
     let reads = ["first", "again"].map(|_| {
         let (before, mut terms) = (file.1.load(Relaxed), Vec::new());
         segment
@@ -232,7 +233,7 @@ fn terms_from_all_pages_stay_cached_although_the_pages_do_not_fit() {
         assert_eq!(terms, expected);
         file.1.load(Relaxed) - before
     });
-    assert!(reads[0] > 100 && reads[1] == 0, "{reads:?}");
+    assert!(reads[0] > 10 && reads[1] == 0, "{reads:?}");
 
     let before = file.1.load(Relaxed);
     assert!((0..1000).all(|local| segment.term_at(local).unwrap().is_some()));

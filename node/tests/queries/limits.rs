@@ -26,7 +26,8 @@ const QUERIES: [&str; 11] = [
 fn groups_sorts_and_their_terms_spill_with_any_number_of_partitions() {
     let mut expected = Vec::new();
     for partitions in [1, 3] {
-        let sizes = Sizes::default().with(Size::BatchRows, 512).with(Size::ResidentTerms, 3000);
+        let sizes =
+            Sizes::default().with(Size::BatchRows, 512).with(Size::ReadRows, 512).with(Size::ResidentTerms, 3000);
         let cluster = Cluster::with(partitions, None, sizes);
         let padding = "long ".repeat(50);
         for first in (0..NODES).step_by(1000) {
