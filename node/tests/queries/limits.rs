@@ -4,11 +4,13 @@ use crate::cluster::{Cluster, PREFIXES};
 use beam_client::{Position, Scope, Statement};
 use beam_wire::env::{Size, Sizes};
 
-const NODES: usize = 12_000;
-/// Far less than the term ids of the nodes take in a hash table.
+const NODES: usize = 9_000;
+/// Less than the term ids of the nodes take in a hash table.
 const MEMORY_BYTES: u64 = 512 << 10;
 
-const QUERIES: [&str; 11] = [
+const QUERIES: [&str; 13] = [
+    "SELECT ?o (MIN(?text) AS ?first) (MAX(?text) AS ?last) { ?s :p ?o ; :text ?text } GROUP BY ?o ORDER BY ?o",
+    "SELECT ?k (STRLEN(GROUP_CONCAT(?text)) AS ?n) { ?s :text ?text } GROUP BY (SUBSTR(MD5(?text), 1, 2) AS ?k) ORDER BY ?k",
     "SELECT (COUNT(*) AS ?n) { ?a :next+ ?b }",
     "SELECT (COUNT(*) AS ?n) { SELECT DISTINCT ?s ?o { ?s ?p ?o } }",
     "SELECT (COUNT(*) AS ?n) { SELECT DISTINCT ?a ?d { ?a :p ?b . ?b :p ?c . ?c :p ?d } }",

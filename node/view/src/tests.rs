@@ -7,6 +7,7 @@ use super::lookup::{At, Lookup, LookupError, Request, read_term};
 use super::storage::checksums::{Checksum, ChecksumRanges, Unavailable, hash_fact};
 use super::storage::{FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions};
 use super::verdicts::outcomes::Outcome;
+use crate::storage::Frequent;
 use beam_segments::{Lifetimes, Order};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::Entry;
@@ -162,7 +163,14 @@ pub(super) fn compare(
         for (pattern, found) in patterns.iter().zip(look_up(store, applier, &request)) {
             let set: BTreeSet<Fact> = found.iter().copied().collect();
             assert_eq!(set.len(), found.len(), "a fact was found twice");
-            assert_eq!(set, model.look_up(index, pattern, served.space, &range), "{pattern:?} at {index}");
+            let mut expected = model.look_up(index, pattern, served.space, &range);
+            if served.space == Space::Object {
+                let frequent = store.progress().frequent;
+                let referrals = frequent.referrals().filter(|referral| range.contains(referral.object.point()));
+                expected.retain(|fact| !frequent.has_fact(fact));
+                expected.extend(referrals.filter(|referral| pattern.referred(referral).is_some()));
+            }
+            assert_eq!(set, expected, "{pattern:?} at {index}");
         }
         if served.space == Space::Subject && store.snapshot().has_graph_order() {
             let named = Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::AnyNamed };
@@ -173,7 +181,7 @@ pub(super) fn compare(
 }
 
 /// The checksums of all facts at a version, according to the model. It has no terms.
-fn expected_checksums(model: &Model, ranges: &ChecksumRanges, index: u64) -> Vec<Checksum> {
+fn expected_checksums(model: &Model, ranges: &ChecksumRanges, frequent: &Frequent, index: u64) -> Vec<Checksum> {
     let mut inserted: BTreeMap<Fact, LogIndex> = BTreeMap::new();
     for (version, facts) in (0..).zip(&model.versions[..=index as usize]) {
         let again = model.inserted_again.get(&version);
@@ -185,7 +193,8 @@ fn expected_checksums(model: &Model, ranges: &ChecksumRanges, index: u64) -> Vec
     let mut checksums = ranges.empty();
     for (fact, inserted) in inserted {
         for space in [Space::Subject, Space::Object] {
-            if let Some(range) = ranges.find(space, fact.point(space)) {
+            let is_stored = space == Space::Subject || !frequent.has_fact(&fact);
+            if is_stored && let Some(range) = ranges.find(space, fact.point(space)) {
                 checksums[range].count += 1;
                 checksums[range].hash += hash_fact(&fact, inserted);
             }
@@ -205,7 +214,7 @@ pub(super) fn check_checksums(model: &Model, store: &Store, applier: &Applier) {
     for index in 0..=applied.0 {
         match checksums.as_of(LogIndex(index)) {
             Ok(found) => {
-                let expected = expected_checksums(model, ranges, index);
+                let expected = expected_checksums(model, ranges, &store.progress().frequent, index);
                 assert_eq!(found.ranges[facts.clone()], expected[facts.clone()], "at {index}");
                 compared += 1;
             }

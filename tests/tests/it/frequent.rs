@@ -63,6 +63,10 @@ fn frequent_objects_survive_deletes_restarts_and_copies_into_other_partitions() 
             let mut instances = 49;
             // Equal partitions copy images, and others copy rows.
             for (round, partitions) in [3, 3, 1, 2].into_iter().enumerate() {
+                for i in 0..RETAINED {
+                    client.update(&format!("INSERT DATA {{ <urn:round{round}> <urn:number> {i} }}")).await?;
+                }
+                env.sleep(REST).await;
                 cluster.truncate_log(client, RETAINED * (round as u64 + 1), PATIENCE).await?;
                 let old = views(&cluster);
                 for part in 0..partitions {

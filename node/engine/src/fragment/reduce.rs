@@ -24,7 +24,7 @@ pub fn reduce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, vars: [Bits; 2], aggregates: &
     Box::pin(try_fn_stream(move |out| async move {
         let mut decided = Groups::new(&vars[0], aggregates);
         let mut undecided = Groups::new(&vars[1].with(UNDECIDED), &[]);
-        let mut held = cx.memory.hold("its groups");
+        let mut held = cx.memory.for_buffer().hold("its groups");
         let mut is_last = false;
         while !is_last {
             let next = rows.try_next().await?;
@@ -34,7 +34,7 @@ pub fn reduce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, vars: [Bits; 2], aggregates: &
             undecided.add(cx, others).await?;
             held.resize(decided.bytes() + undecided.bytes())?;
             for groups in [&mut decided, &mut undecided] {
-                if is_last || groups.is_due(cx) {
+                if is_last || groups.is_due(cx) || !held.memory().can_spare(0) {
                     for weighted in groups.take(cx)? {
                         for batch in weighted.chunks(cx.full_rows()) {
                             out.emit(batch).await;
@@ -127,7 +127,7 @@ impl<'a> Groups<'a> {
     }
 
     fn is_due(&self, cx: Cx<'_>) -> bool {
-        self.is_useless || self.rows.len >= BATCHES_MAX * cx.full_rows() || !cx.memory.can_spare(0)
+        self.is_useless || self.rows.len >= BATCHES_MAX * cx.full_rows()
     }
 
     /// The rows for all groups so far.

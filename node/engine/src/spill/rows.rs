@@ -52,15 +52,22 @@ pub struct Overflow {
 }
 
 impl Overflow {
-    /// Returns the rows that stay in memory.
-    pub fn divert(&mut self, cx: Cx<'_>, batch: Batch, keys: &KeySet, vars: &Bits, held: usize) -> Result<Batch> {
+    /// From now on, it takes the rows of all new keys.
+    pub fn begin(&mut self, cx: Cx<'_>) -> Result<()> {
         if self.files.is_empty() {
-            if !Spilled::is_due(cx, held) {
-                return Ok(batch);
-            }
             self.files = (0..PARTITIONS).map(|_| Spilled::create(cx)).collect::<Result<_>>()?;
             self.seed = cx.overflows.fetch_add(1, Relaxed);
         }
+        Ok(())
+    }
+
+    /// Returns the rows that stay in memory.
+    pub fn divert(&mut self, cx: Cx<'_>, batch: Batch, keys: &KeySet, vars: &Bits, held: usize) -> Result<Batch> {
+        if self.files.is_empty() && !Spilled::is_due(cx, held) {
+            return Ok(batch);
+        }
+        self.begin(cx)?;
+
         let (numbers, mut parts) = (keys.find(&batch), vec![Vec::new(); self.files.len()]);
         for row in batch.rows_where(|row| numbers[row] == ABSENT) {
             let mix = |hash, var| xxh3_64_with_seed(&batch.cell(var, row as usize).to_le_bytes(), hash);

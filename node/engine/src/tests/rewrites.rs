@@ -14,8 +14,9 @@ fn the_script_shows_each_rewrite() {
     let mut script = Script::default();
     goldenscript::run(&mut script, "src/rewrite/script").unwrap();
     let required = Rewrite::ALL.iter().map(|rewrite| format!("{rewrite:?}"));
-    // These need views. `tests/tests/plans/` shows the first two.
-    let in_views = [Optimization::OrderedScan, Optimization::IdleCores, Optimization::TextFilters];
+    // These need views. `tests/tests/plans/` shows the first three.
+    let in_views =
+        [Optimization::Partitioning, Optimization::OrderedScan, Optimization::IdleCores, Optimization::TextFilters];
     let optional = Optimization::ALL
         .iter()
         .filter(|optimization| !in_views.contains(optimization))

@@ -347,16 +347,23 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         reader.apply(&run(&model.entries, LogIndex(1), length as u64)).unwrap();
         settle(&mut applier);
         settle(&mut reader);
-        assert_eq!(applier.applied().progress, reader.applied().progress);
+        // Each view decides by itself which objects are frequent.
+        let mut expected = reader.applied().progress;
+        expected.frequent = store.progress().frequent;
+        assert_eq!(applier.applied().progress, expected);
         assert_eq!(state(&applier), state(&reader));
         let checksums = |applier: &Applier| applier.shared().checksums().as_of(LogIndex(length as u64)).unwrap();
-        assert_eq!(checksums(&applier), checksums(&reader), "facts and verdicts");
+        assert_eq!(checksums(&applier).verdicts, checksums(&reader).verdicts);
+        if whole.progress().frequent == expected.frequent {
+            assert_eq!(checksums(&applier).ranges, checksums(&reader).ranges);
+        }
         check_checksums(&model, &store, &applier);
         for index in genesis..=length as u64 {
             compare(&model, &store, &applier, &serves, index, &mut chance);
         }
         store.merge_all(true).unwrap();
-        for id in model.versions.iter().flatten().flat_map(|f| [f.subject, f.predicate, f.object]) {
+        let ids = model.versions.iter().flatten().flat_map(|f| [f.subject, f.predicate, f.object]);
+        for id in ids.filter(|id| store.held().contains(Space::Term, id.point())) {
             let term = |store: &Store| read_term(&store.snapshot(), &id).unwrap();
             assert_eq!(term(&store), term(&whole));
         }

@@ -39,11 +39,13 @@ fn terms_go_with_their_last_fact_unless_another_partition_may_have_it() {
         let directory = tempfile::tempdir().unwrap();
         let store = pruned(model, directory.path(), &all(range));
         for (i, ([subject, predicate, object], graph)) in (0..30).map(|i| (i, quad(i))) {
+            let has_subject = range.contains(TermId::of(&subject).point());
             let may_be_elsewhere = i < 20 && range != Range::ALL;
             let terms =
                 [(subject, false), (object, false), (predicate, may_be_elsewhere), (graph.unwrap(), may_be_elsewhere)];
             for (term, is_pinned) in terms {
-                let is_held = range.contains(TermId::of(&term).point());
+                let id = TermId::of(&term);
+                let is_held = range.contains(id.point()) || id.is_literal() && has_subject;
                 assert_eq!(has(&store, &term), is_held && (i < 10 || is_pinned), "{term:?} in {range}");
             }
         }
