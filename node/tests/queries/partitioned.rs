@@ -138,7 +138,8 @@ fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
 
     for node in 100..110 {
         let operators = cluster.analyze(&format!("ASK {{ ?s :p :n{node} }}"));
-        let asked = operators.into_iter().flat_map(|operator| operator.traffic);
+        // The first operator has the calls of planning, which may renew statistics in all partitions.
+        let asked = operators.into_iter().skip(1).flat_map(|operator| operator.traffic);
         let partition_of = |view: &str| view.trim_start_matches("view-").parse::<usize>().unwrap() / 2;
         assert_eq!(BTreeSet::from_iter(asked.map(|asked| partition_of(asked.view.as_str()))).len(), 1);
     }
