@@ -16,7 +16,7 @@ parts:
   storage  load rate, disk space and restart of a view, compared with Virtuoso and oxigraph
 
 `http`, `small` and `storage` use WordNet if it is given, and generated facts otherwise. By default all parts but
-`storage` run, in about 20 minutes on 2 cores. With --full all parts run, with more turns.
+`storage` run. With --full all parts run, with more turns.
 If a part fails, the others still run, and the exit code is 1.
 """
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 /// One in so many subjects comes late, which adds 8 % to the others. A view at rest does not merge so few.
 const LATE_ONE_IN: usize = 13;
-/// Small writes take every so manyth fact of the file.
+/// Small writes take one in so many facts of the file.
 const WRITTEN_ONE_IN: usize = 331;
 /// The time from one small write to the next.
 const INTERVAL: Duration = Duration::from_millis(10);

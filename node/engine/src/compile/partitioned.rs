@@ -16,7 +16,7 @@ use oxrdf::Variable;
 
 /// Which patterns are sent to the views.
 pub enum Sending {
-    /// Those that qualify.
+    /// Each pattern with groups or DISTINCT whose rows are partitioned by a variable.
     IfPartitioned,
     /// The next group, which is the lower level of another, with this centre.
     NextGroup(Variable),

@@ -21,7 +21,7 @@ pub struct Survey<'p> {
     pub has_groups: bool,
     pub has_distinct: bool,
     pub has_order: bool,
-    /// It has BIND or UNION, which a star takes only in some forms.
+    /// The pattern has BIND or UNION, so a star's fragment may not be able to aggregate its rows.
     pub exceeds_star: bool,
     parts: usize,
     bytes: usize,

@@ -246,8 +246,12 @@ impl<'p, 'a> Builder<'p, 'a> {
 
     fn add_expression(&mut self, position: usize, expression: &Expression, var: Option<Var>) -> bool {
         let star = &mut self.star;
-        let text = expression.for_views.as_ref().filter(|_| expression.uses.vars.is_subset(&star.vars));
-        let fits = text.is_some_and(|text| star.text.add_expression(text, var));
+        let Some(text) = &expression.for_views else { return false };
+        if !expression.uses.vars.is_subset(&star.vars) {
+            return false;
+        }
+
+        let fits = star.text.add_expression(text, var);
         if fits {
             star.expressions.push(&self.place.join.steps[position]);
             star.further.push(&self.place.join.steps[position]);

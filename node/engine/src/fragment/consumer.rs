@@ -73,6 +73,10 @@ impl<'a> Builder<'_, 'a> {
             return Ok(());
         }
         for var in (&self.star.certain - self.place.bound).iter() {
+            if self.star.filters.len() >= FILTERS_MAX {
+                break;
+            }
+
             let only = Bits::from_iter([var]);
             let is_selective = |triple: &Triple| {
                 triple.slots[1].var().is_none()
@@ -81,7 +85,7 @@ impl<'a> Builder<'_, 'a> {
                     && triple.facts(cx) < (FILTERED_SHARE_MAX * self.rows()).min(cx.full_rows() as f64)
             };
             let found = self.rest().iter().find(|i| join.steps[*i].triple().is_some_and(is_selective));
-            let Some(chosen) = found.filter(|_| self.star.filters.len() < FILTERS_MAX) else { continue };
+            let Some(chosen) = found else { continue };
             if let Some(star) = Star::selection(cx, join, chosen, None)? {
                 self.star.filters.push(SemiJoin { step: join.steps[chosen].number, var, star });
             }

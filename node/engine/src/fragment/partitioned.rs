@@ -37,7 +37,7 @@ const REPLY_CELLS_MAX: usize = 32_768;
 
 /// A SELECT whose rows are partitioned by a variable.
 pub struct Partitioned {
-    /// It selects `?v0`, `?v1` and so on, which are the `columns` of the plan.
+    /// The query that each view runs. Its variables `?v0`, `?v1` and so on stand for `columns`, in that order.
     pub sparql: String,
     pub columns: Vec<Var>,
     pub centre: Var,
@@ -62,7 +62,7 @@ impl Partitioned {
         }
     }
 
-    /// Its line in EXPLAIN.
+    /// The line that EXPLAIN prints for this operator.
     pub fn label(&self, printer: &Printer<'_>) -> String {
         let note = if self.top.is_empty() { "" } else { " # limit" };
         format!("in each partition of {}{note}", printer.var(self.centre))

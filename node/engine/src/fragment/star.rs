@@ -36,7 +36,7 @@ pub struct Star<'a> {
     /// The variables that some of its rows bind, and those that all do.
     pub(super) vars: Bits,
     pub(super) certain: Bits,
-    /// Its steps after the first pattern, in an order in which they can run.
+    /// The steps of the star after its first pattern, in an order in which they can run.
     pub(super) further: Vec<&'a Step>,
     /// Its steps with expressions, in an order in which they can run. Running one again for a row changes nothing.
     pub(super) expressions: Vec<&'a Step>,

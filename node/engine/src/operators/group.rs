@@ -108,7 +108,9 @@ impl<'a> GroupTable<'a> {
     async fn add(&mut self, cx: Cx<'_>, batch: Batch) -> Result<()> {
         let (numbers, added) = self.keys.insert(&batch);
         self.groups.append(batch.gather_only(&added, self.vars));
-        if let Some(rows) = self.rows.as_mut().filter(|_| batch.len > 0) {
+        if batch.len > 0
+            && let Some(rows) = &mut self.rows
+        {
             self.row_bytes += batch.bytes();
             rows.push(batch.clone());
         }
@@ -129,7 +131,12 @@ impl<'a> GroupTable<'a> {
 
     /// All its rows, once half of the memory is used. A single group cannot be divided, and only gives its rows up.
     fn take_rows_if_outgrown(&mut self, cx: Cx<'_>) -> Option<Vec<Batch>> {
-        let rows = self.rows.take_if(|_| cx.memory.should_free(self.bytes) && cx.memory.used() > cx.memory.max / 2)?;
+        let is_outgrown = cx.memory.should_free(self.bytes) && cx.memory.used() > cx.memory.max / 2;
+        if !is_outgrown {
+            return None;
+        }
+
+        let rows = self.rows.take()?;
         self.row_bytes = 0;
         (self.groups.len > 1).then_some(rows)
     }

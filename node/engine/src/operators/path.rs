@@ -220,9 +220,10 @@ impl Walk<'_> {
         let mut level = 0;
         while flow.is_continue() && !self.frontiers.is_empty() {
             if level == self.returned_levels {
-                let pairs = self.frontiers.get(&(1 - self.from)).cloned().unwrap_or_default();
-                for batch in pairs.chunks(cx.full_rows()) {
-                    out.emit(batch).await;
+                if let Some(pairs) = self.frontiers.get(&(1 - self.from)) {
+                    for batch in pairs.chunks(cx.full_rows()) {
+                        out.emit(batch).await;
+                    }
                 }
                 self.returned_levels += 1;
             }

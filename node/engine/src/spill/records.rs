@@ -86,7 +86,7 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
         Ok(SortedRuns { records, firsts: Vec::new(), runs: Vec::new(), filter_bytes: 0, filter_bytes_max })
     }
 
-    /// Its memory.
+    /// The bytes that the filters and the index of pages take in memory.
     pub fn bytes(&self) -> usize {
         self.filter_bytes + self.firsts.len() * (size_of::<TermId>() + size_of::<u32>())
     }

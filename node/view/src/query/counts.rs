@@ -65,9 +65,11 @@ fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
 
 /// After a [count], the predicates that may have facts at the version, ascending.
 pub fn predicates(data: &ViewData) -> Vec<TermId> {
-    let corrected = data.corrections.get().into_iter().flatten().flatten().flat_map(Corrections::keys).copied();
-    let counters = data.snapshot.counters().map(|(counter, _)| counter).chain(corrected);
-    Vec::from_iter(BTreeSet::from_iter(counters.map(|(predicate, _)| predicate)))
+    let mut predicates = BTreeSet::from_iter(data.snapshot.counters().map(|((predicate, _), _)| predicate));
+    if let Some(Ok(Some(corrections))) = data.corrections.get() {
+        predicates.extend(corrections.keys().map(|(predicate, _)| *predicate));
+    }
+    Vec::from_iter(predicates)
 }
 
 /// None if the counters of the version are unknown, or would not help.

@@ -30,7 +30,7 @@ type Result<T> = std::result::Result<T, StorageError>;
 const ROWS_PER_KEY: u64 = 128;
 /// The layers that lists do not cover have at most this fraction of their rows.
 const UNCOVERED_ONE_IN: u64 = 256;
-/// Lists are made without a pause, so from at most so many rows: a fraction of a second.
+/// Lists are made without a pause, so from at most so many rows.
 const ROWS_MAX: u64 = 1 << 24;
 /// So many changed keys are tolerated, however short the lists are.
 const CHANGED_MIN: u64 = 4;
@@ -124,7 +124,11 @@ impl<'a> Lists<'a> {
     /// None if lists cannot serve.
     fn of(data: &'a ViewData, property: Property<'a>) -> Result<Option<Lists<'a>>> {
         let is_whole = data.range.is_none() && data.space != Some(Space::Object) && !data.numbering.has_rest;
-        let Some((segment, local)) = data.numbering.place(property.predicate).filter(|_| is_whole) else {
+        if !is_whole {
+            return Ok(None);
+        }
+
+        let Some((segment, local)) = data.numbering.place(property.predicate) else {
             return Ok(None);
         };
         let predicate = segment.term_id(local)?;

@@ -39,7 +39,7 @@ impl From<Frequent> for Vec<[TermId; 2]> {
 }
 
 impl Frequent {
-    /// Its objects, each with a predicate.
+    /// The frequent objects, each with a predicate.
     pub fn pairs(&self) -> &[[TermId; 2]] {
         &self.0
     }
@@ -66,7 +66,7 @@ impl Frequent {
     }
 }
 
-/// Those of some pairs that a segment has local ids for.
+/// The local ids of each pair whose terms a segment has.
 pub(super) fn local_pairs<'a>(
     segment: &Segment,
     pairs: impl Iterator<Item = &'a [TermId; 2]>,

@@ -111,7 +111,7 @@ impl Outline {
         }
     }
 
-    /// Its bytes, followed by the frequent objects if there are any. Layout 3 has none.
+    /// The encoded outline, followed by the frequent objects if there are any. Layout 3 has none.
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = codec::encode(self);
         if !self.progress.frequent.pairs().is_empty() {

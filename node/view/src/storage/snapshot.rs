@@ -85,7 +85,7 @@ impl Snapshot {
         self.state.layers.iter().map(of_layer).sum::<f64>() as u64
     }
 
-    /// Its layers, those with the most live facts first.
+    /// All layers, by descending number of live facts.
     pub fn layers(&self) -> Vec<Layer> {
         let mut layers = self.state.layers.clone();
         layers.sort_by_key(|layer| Reverse(layer.uncleared_facts()));
