@@ -16,10 +16,10 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
     match call.kind {
         Kind::LogAppendMarked => Box::pin(append::append(&log.appends(), call.open()?)).await,
         Kind::LogFollow => {
-            let reading = async { read::follow(&log.places(), call.open()?).await };
+            let reading = Box::pin(async { read::follow(&log.places(), call.open()?).await });
             tokio::select! { biased;
                 removed = log.readiness.removed.refusal(&log.group.options.node) => Err(removed),
-                read = Box::pin(reading) => read,
+                read = reading => read,
             }
         }
         Kind::LogProve => {
@@ -90,9 +90,9 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let reply = log.network.witness().answer(&log.group, call.peer.identity.name(), &call.request);
             call.reply(&reply).await
         }
-        Kind::LogContact => contact::report(log.in_contact.subscribe(), call.open()?).await,
+        Kind::LogContact => Box::pin(contact::report(log.in_contact.subscribe(), call.open()?)).await,
         Kind::RaftPipe => Box::pin(log.receive().replicate(call.open()?)).await,
-        Kind::RaftHeartbeat => log.receive().heartbeat(call.open()?).await,
+        Kind::RaftHeartbeat => Box::pin(log.receive().heartbeat(call.open()?)).await,
         Kind::RaftVote => Box::pin(log.receive().vote(call.open()?)).await,
         Kind::RaftSnapshot => Box::pin(log.receive().snapshot(call.open()?)).await,
         Kind::RaftTransfer => Box::pin(log.receive().transfer(call.open()?)).await,

@@ -53,7 +53,7 @@ impl Tail {
             return readiness.version(index);
         }
         let deadline = Some(deadline);
-        self.forwarder.at_leader(call, deadline, || self.confirmed()).await
+        Box::pin(self.forwarder.at_leader(call, deadline, || self.confirmed())).await
     }
 
     /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones may wait for a leader that is lost.
@@ -77,7 +77,7 @@ impl Tail {
                 probe::reached(Branch::ReadFromLease);
                 self.commits.reach(index).await.then_some(index)
             }
-            None => self.agreed().await,
+            None => Box::pin(self.agreed()).await,
         }
     }
 

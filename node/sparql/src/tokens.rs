@@ -357,8 +357,13 @@ pub fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
 
 /// Whether a text has the keyword SERVICE or LOAD. It does not parse the text.
 pub fn calls_out(text: &str) -> bool {
-    let has_letters =
-        |keyword: &str| text.as_bytes().windows(keyword.len()).any(|own| own.eq_ignore_ascii_case(keyword.as_bytes()));
+    let has_letters = |keyword: &str| {
+        let bytes = text.as_bytes();
+        let keyword = keyword.as_bytes();
+        let begins_at =
+            |at: usize| bytes.get(at..at + keyword.len()).is_some_and(|own| own.eq_ignore_ascii_case(keyword));
+        memchr::memchr2_iter(keyword[0], keyword[0].to_ascii_lowercase(), bytes).any(begins_at)
+    };
     let has_token = |keyword| tokens(text.trim_start_matches('\u{FEFF}')).any(|token| token.is_word(keyword));
     ["SERVICE", "LOAD"].into_iter().any(|keyword| has_letters(keyword) && has_token(keyword))
 }
