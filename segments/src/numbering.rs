@@ -66,13 +66,25 @@ impl Numbering {
 
     /// Makes room for so many further keys.
     pub fn reserve(&mut self, more: usize) {
-        if 2 * (self.len + more) > self.slots.len() {
-            let larger = vec![[0; 2]; (2 * (self.len + more)).max(3 * self.slots.len())];
+        let slots = self.slots_for(more);
+        if slots > self.slots.len() {
+            let larger = vec![[0; 2]; slots];
             for used in std::mem::replace(&mut self.slots, larger).into_iter().filter(|slot| slot[1] != 0) {
                 let slot = self.probe(used[0], |_| false);
                 self.slots[slot] = used;
             }
         }
+    }
+
+    /// The bytes by which so many further keys would enlarge it.
+    pub fn growth(&self, more: usize) -> usize {
+        (self.slots_for(more) - self.slots.len()) * size_of::<[u32; 2]>()
+    }
+
+    #[inline]
+    fn slots_for(&self, more: usize) -> usize {
+        let needed = 2 * (self.len + more);
+        if needed > self.slots.len() { needed.max(3 * self.slots.len()) } else { self.slots.len() }
     }
 
     #[inline]

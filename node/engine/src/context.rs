@@ -35,6 +35,8 @@ use std::time::Duration;
 const PAUSE_ROWS: usize = 32_768;
 /// Any call of [`Context::work`] counts as so many more rows, so that a loop over empty batches pauses, too.
 const CALL_ROWS: usize = 32;
+/// A query with more facts moves to a thread of its own, because its tables grow and are sorted without a pause.
+const NETWORK_FACTS_MAX: u64 = 1 << 20;
 /// The nanoseconds that count as one row.
 const ROW_STEPS: usize = 64;
 
@@ -92,6 +94,8 @@ pub struct Context<'a> {
     pub options: Options,
     pub ids: Ids<'a>,
     pub memory: Arc<Memory>,
+    /// See [`Memory::for_shortcuts`].
+    pub shortcuts: Arc<Memory>,
     pub dataset: Dataset,
     pub site: Site,
     /// No row is returned before all are found.
@@ -144,6 +148,7 @@ impl<'a> Context<'a> {
     pub fn new(data: &'a dyn Data, mut options: Options, dataset: Dataset) -> Context<'a> {
         let room = Room::of(&options.limits, options.env.sizes());
         let memory = room.memory.clone();
+        let shortcuts = memory.for_shortcuts();
         if let Some(reads) = &mut options.reads {
             reads.limit_by(options.env.sizes());
             options.limits.record_settings(reads);
@@ -160,9 +165,10 @@ impl<'a> Context<'a> {
             batches: Mutex::new((0, memory.hold("the rows between its steps"))),
             ids: Ids::new(data.dictionary(), room.clone()),
             scratch: Scratch::for_rows(&options.limits),
-            traversed: Traversed::new(options.env.sizes(), memory.hold("its adjacency lists")),
+            traversed: Traversed::new(options.env.sizes(), shortcuts.hold("its adjacency lists")),
             options,
             memory,
+            shortcuts,
             dataset,
             reads_all: false,
             has_limit: false,
@@ -217,6 +223,10 @@ impl<'a> Context<'a> {
     pub async fn work(&self, rows: usize) {
         if self.worked.fetch_add(rows + CALL_ROWS, Relaxed) + rows >= PAUSE_ROWS {
             self.worked.store(0, Relaxed);
+            let control = &self.options.limits.control;
+            if self.facts.load(Relaxed) > NETWORK_FACTS_MAX && control.is_on_network() {
+                control.leave_network().await;
+            }
             tokio::task::yield_now().await;
         }
     }

@@ -8,6 +8,7 @@ use crate::release::Page;
 use crate::source::Fragments;
 use crate::values::{IdRange, IdRanges, ValueOrder};
 use beam_wire::TermId;
+use beam_wire::env::Control;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
 use beam_wire::message::search::{Search, SearchReply};
@@ -73,7 +74,8 @@ pub trait Data: Send + Sync {
     }
 
     /// The adjacency lists of a property; none unless they fit into its cache, and pay for so many keys.
-    fn indexed(&self, _property: Property<'_>, _keys: usize) -> Result<Option<Indexed>> {
+    /// Making them is given up when the query is stopped.
+    fn indexed(&self, _property: Property<'_>, _keys: usize, _control: &Control) -> Result<Option<Indexed>> {
         Ok(None)
     }
 

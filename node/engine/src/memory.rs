@@ -58,6 +58,22 @@ impl Memory {
         bytes > self.max / FREED_DIVISOR && !self.can_spare(0)
     }
 
+    /// Whether a table that holds so many bytes may grow by so many more, and leave half of the memory to other operators.
+    pub fn can_grow(&self, bytes: usize, more: usize) -> bool {
+        bytes + more <= self.max / FREED_DIVISOR || self.used() + more <= self.max / 2
+    }
+
+    /// The rows that an operator takes between two looks at its memory, if it holds so many bytes for each.
+    pub fn portion_rows(&self, row_bytes: usize) -> usize {
+        (self.max / FREED_DIVISOR / row_bytes).max(1)
+    }
+
+    /// The memory for what only saves time: hash tables, adjacency lists and memos. These differ with the place where a
+    /// query runs, so they must take no room from its operators. They stay within [a third](Memory::can_spare) of it.
+    pub fn for_shortcuts(&self) -> Arc<Memory> {
+        Memory::new(self.max, self.pool.clone())
+    }
+
     /// The memory for one of the query's [buffers](crate::spill). It counts against the pool, and not against this limit.
     pub fn for_buffer(&self) -> Arc<Memory> {
         Memory::new(self.max.max(BUFFER_BYTES_MIN), self.pool.clone())

@@ -147,6 +147,12 @@ impl<'a> Meter<'a> {
         self.reserved.set(bytes);
     }
 
+    /// Returns to the query what was granted beyond the reserved bytes.
+    pub fn release(&self) -> Result<(), QueryError> {
+        let kept = self.reserved().saturating_add(PORTION_BYTES);
+        if self.granted.get() > kept { self.grant(kept) } else { Ok(()) }
+    }
+
     /// What is reserved, for as long as the result of the work lives.
     pub fn into_held(self) -> Held {
         self.held.into_inner()

@@ -16,7 +16,7 @@ use beam_wire::{TermId, codec};
 use bytes::BytesMut;
 use foldhash::{HashMap, HashSet};
 use futures::future::BoxFuture;
-use futures::stream::{BoxStream, TryStreamExt};
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use std::sync::Arc;
 
 /// The data of a source.
@@ -29,7 +29,49 @@ pub struct Remote<'a> {
     pub sizes: Sizes,
 }
 
+/// So many look-ups of short terms are under way together, so that the views read while this node decodes.
+const TERM_LOOKUPS_MAX: usize = 4;
+/// Of terms for several look-ups, so many are asked for first. They are short if they have at most so many bytes.
+const PROBED_TERMS: usize = 64;
+const SHORT_TERMS_BYTES: usize = PROBED_TERMS * 512;
+
 impl Remote<'_> {
+    /// Adds terms until `found` is full.
+    async fn look_up_terms(&self, wanted: &[(Id, TermId)], found: &mut EncodedTerms) -> Result<()> {
+        if !self.sizes.is_exceeded(Size::LookupKeys, wanted.len()) {
+            return self.add_terms(wanted, 1, found).await;
+        }
+        let (probed, rest) = wanted.split_at(PROBED_TERMS.min(self.sizes.get(Size::LookupKeys)));
+        let before = found.bytes();
+        self.add_terms(probed, 1, found).await?;
+
+        let together = if found.bytes() - before <= SHORT_TERMS_BYTES { TERM_LOOKUPS_MAX } else { 1 };
+        if found.is_full() { Ok(()) } else { self.add_terms(rest, together, found).await }
+    }
+
+    /// Adds terms until `found` is full, with so many look-ups `together` under way.
+    async fn add_terms(&self, wanted: &[(Id, TermId)], together: usize, found: &mut EncodedTerms) -> Result<()> {
+        let ids: HashMap<TermId, Id> = wanted.iter().map(|(id, term)| (*term, *id)).collect();
+        let mut lookups = Vec::new();
+        for wanted in wanted.chunks(BATCH_MAX) {
+            lookups.push(self.source.terms(wanted.iter().map(|(_, term)| *term).collect()));
+        }
+
+        let mut answers = stream::iter(lookups).buffered(together);
+        let mut encoded = BytesMut::new();
+        while let Some(terms) = answers.try_next().await? {
+            for (term_id, term) in terms {
+                encoded.clear();
+                codec::append(&term, &mut encoded);
+                found.add(ids[&term_id], &encoded);
+                if found.is_full() {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn too_many(&self) -> QueryError {
         QueryError::TooLarge {
             what: format!("one look-up has more than {} facts", self.facts_max),
@@ -113,19 +155,7 @@ impl Data for Remote<'_> {
                 return Ok(());
             }
             wanted.retain(|(id, _)| *id != UNBOUND);
-            let mut encoded = BytesMut::new();
-            for wanted in wanted.chunks(BATCH_MAX) {
-                let ids: HashMap<TermId, Id> = wanted.iter().map(|(id, term)| (*term, *id)).collect();
-                for (term_id, term) in self.source.terms(wanted.iter().map(|(_, term)| *term).collect()).await? {
-                    encoded.clear();
-                    codec::append(&term, &mut encoded);
-                    found.add(ids[&term_id], &encoded);
-                    if found.is_full() {
-                        return Ok(());
-                    }
-                }
-            }
-            Ok(())
+            self.look_up_terms(&wanted, found).await
         })
     }
 

@@ -19,7 +19,18 @@ pub struct KeySet {
 
 type Columns<'a> = Vec<Cow<'a, [Id]>>;
 
+/// What [`KeySet::insert`] has found.
+pub struct Inserted {
+    /// The number of each row's key.
+    pub numbers: Vec<u32>,
+    /// The rows that have added a key.
+    pub firsts: Vec<u32>,
+}
+
 impl KeySet {
+    /// What a key takes beside its ids, at most.
+    pub const ROW_BYTES: usize = 48;
+
     pub fn new(vars: &Bits) -> KeySet {
         KeySet { vars: vars.clone(), numbering: Numbering::default(), keys: Vec::new() }
     }
@@ -28,10 +39,24 @@ impl KeySet {
         self.numbering.bytes() + self.keys.capacity() * size_of::<Id>()
     }
 
-    /// Returns the number of each row's key, and the rows that have added a key.
-    pub fn insert(&mut self, batch: &Batch) -> (Vec<u32>, Vec<u32>) {
+    /// About the bytes by which so many further keys would enlarge it.
+    pub fn growth(&self, more: usize) -> usize {
+        let ids = self.keys.len() + more * self.vars.iter().count().saturating_sub(1);
+        let more_ids = if ids > self.keys.capacity() { ids } else { 0 };
+        self.numbering.growth(more) + more_ids * size_of::<Id>()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.numbering.len() == 0
+    }
+
+    pub fn vars(&self) -> &Bits {
+        &self.vars
+    }
+
+    pub fn insert(&mut self, batch: &Batch) -> Inserted {
         if self.vars.is_empty() && self.numbering.len() == 1 {
-            return (vec![0; batch.len], Vec::new());
+            return Inserted { numbers: vec![0; batch.len], firsts: Vec::new() };
         }
         let (mut numbers, columns) = self.hash(batch);
         let mut added = Vec::with_capacity(batch.len);
@@ -43,13 +68,13 @@ impl KeySet {
             added.push(row as u32);
         };
         self.numbering.insert(&mut numbers, &mut self.keys, |keys, row, number| is(&columns, row, keys, number), add);
-        (numbers, added)
+        Inserted { numbers, firsts: added }
     }
 
     /// Inserts rows, and returns the keys that were not there.
     pub fn unseen(&mut self, batch: &Batch) -> Batch {
-        let (_, added) = self.insert(batch);
-        batch.gather_only(&added, &self.vars)
+        let firsts = self.insert(batch).firsts;
+        batch.gather_only(&firsts, &self.vars)
     }
 
     pub fn find(&self, batch: &Batch) -> Vec<u32> {
@@ -99,7 +124,7 @@ impl Table {
         let ranks = only.and_then(|ids| Ranks::new(ids, SPAN_PER_ROW * rows.len));
         let (numbers, count) = match ranks.as_ref().zip(only) {
             Some((ranks, ids)) => (ranks.find(ids), ranks.members()),
-            None => (keys.insert(&rows).0, keys.numbering.len()),
+            None => (keys.insert(&rows).numbers, keys.numbering.len()),
         };
         Table { lists: Lists::new(count, &numbers, &Vec::from_iter(0..rows.len as u32)), rows, keys, ranks }
     }

@@ -37,6 +37,11 @@ impl EncodedTerms {
         self.bytes.extend_from_slice(term);
     }
 
+    /// The size of its terms.
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
     /// Whether it has too much. Fewer terms are then asked for.
     pub fn is_full(&self) -> bool {
         self.bytes.len() > self.bytes_max

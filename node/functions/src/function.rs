@@ -1,18 +1,15 @@
 //! An entry of the table, and one use of it in a query.
 
-use crate::budget::{Budget, Context, Error};
+use crate::budget::{Context, Error};
+use crate::kernel::{Kernel, KernelKind, Test};
+use crate::library::casts;
 use crate::library::patterns::{PatternCall, Purpose};
-use crate::library::{casts, texts};
-use crate::regex::Regex;
 use crate::values::Cell;
-use memchr::memmem::Finder;
 use oxrdf::Term;
-use oxrdf::vocab::xsd;
 use smallvec::SmallVec;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 
 /// The steps of a call, besides those that depend on the size of its arguments.
 const CALL_STEPS: usize = 50;
@@ -64,15 +61,6 @@ pub(crate) enum Implementation {
     Pattern(Purpose),
 }
 
-/// Which [`Kernel`] a function has.
-#[derive(Clone, Copy)]
-pub(crate) enum KernelKind {
-    Length,
-    Contains,
-    StartsWith,
-    EndsWith,
-}
-
 impl Function {
     pub(crate) const fn new(
         name: Name,
@@ -115,7 +103,7 @@ impl Function {
             Implementation::Pattern(purpose) => Prepared::Pattern(PatternCall::new(purpose, constants, cx)?),
         };
         let kernel = match (&prepared, self.kernel) {
-            (Prepared::Pattern(call), _) => call.constant_test().map(|regex| Kernel(Test::Matches(regex))),
+            (Prepared::Pattern(call), _) => call.constant_test().map(|regex| Kernel::Test(Test::Matches(regex))),
             (_, Some(kind)) => Kernel::new(kind, constants, cx)?,
             (_, None) => None,
         };
@@ -152,60 +140,6 @@ impl Call {
     /// A faster form, if the function has one and all arguments but the first are constants.
     pub fn kernel(&self) -> Option<&Kernel> {
         self.kernel.as_ref()
-    }
-}
-
-/// A call that works on the bytes of a string, so that no term has to be decoded.
-pub struct Kernel(Test);
-
-enum Test {
-    Length,
-    Contains(Box<Finder<'static>>),
-    StartsWith(Box<[u8]>),
-    EndsWith(Box<[u8]>),
-    Matches(Arc<Regex>),
-}
-
-impl Kernel {
-    fn new(kind: KernelKind, constants: &[Option<&Term>], budget: &dyn Budget) -> Result<Option<Kernel>, Error> {
-        // With a language in the second argument, the result depends on the language of the first.
-        let part = match constants.get(1) {
-            None => &[][..],
-            Some(Some(Term::Literal(part))) if part.datatype() == xsd::STRING => part.value().as_bytes(),
-            Some(_) => return Ok(None),
-        };
-        budget.reserve(part.len())?;
-        budget.work(part.len() * texts::SEARCH_STEPS)?;
-        Ok(Some(Kernel(match kind {
-            KernelKind::Length => Test::Length,
-            KernelKind::Contains => {
-                budget.reserve(size_of::<Finder<'_>>())?;
-                Test::Contains(Box::new(Finder::new(part).into_owned()))
-            }
-            KernelKind::StartsWith => Test::StartsWith(part.into()),
-            KernelKind::EndsWith => Test::EndsWith(part.into()),
-        })))
-    }
-
-    /// The result for a first argument that is a string, with or without a language. `lexical` is its text in UTF-8.
-    #[inline]
-    pub fn evaluate(&self, lexical: &[u8], budget: &dyn Budget) -> Result<Cell<'static>, Error> {
-        Ok(match &self.0 {
-            Test::Length => {
-                budget.work(lexical.len())?;
-                Cell::Integer(texts::count_characters(lexical) as i64)
-            }
-            Test::Matches(regex) => regex.is_match(lexical, budget)?.into(),
-            Test::Contains(part) => texts::search(lexical, part, budget)?.is_some().into(),
-            Test::StartsWith(part) => {
-                budget.work(part.len())?;
-                lexical.starts_with(part).into()
-            }
-            Test::EndsWith(part) => {
-                budget.work(part.len())?;
-                lexical.ends_with(part).into()
-            }
-        })
     }
 }
 

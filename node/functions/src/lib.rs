@@ -13,6 +13,7 @@
 
 mod budget;
 mod function;
+mod kernel;
 mod library;
 mod regex;
 mod table;
@@ -21,7 +22,8 @@ mod tests;
 mod values;
 
 pub use budget::{Budget, Context, Error, Stopped, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited};
-pub use function::{Arguments, Call, Function, Kernel, Name, Volatility};
+pub use function::{Arguments, Call, Function, Name, Volatility};
+pub use kernel::{Kernel, Rewrite, Test};
 pub use library::texts::language_matches;
 pub use regex::compare_matchers;
 pub use table::{all, by_iri, by_keyword, manual};

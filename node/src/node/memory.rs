@@ -1,17 +1,27 @@
-//! The default size of a view's cache, from the memory of its machine or its container.
+//! The default sizes of a node's caches, from the memory of its machine or its container.
 
 use std::fs::read_to_string;
+use std::ops::RangeInclusive;
 use std::path::Path;
 
 /// The caches take this fraction of the memory. Merges may take as much again, and queries and the page cache the rest.
 const CACHE_ONE_IN: u64 = 4;
 const CACHE_BYTES_MIN: u64 = 32 << 20;
+/// An api node's cache of terms has this fraction of the cache of a view.
+const TERM_CACHE_ONE_IN: u64 = 4;
+/// Queries wait while it grows, which would take too long beyond the larger size.
+const TERM_CACHE_BYTES: RangeInclusive<u64> = 64 << 20..=512 << 20;
 
 /// The cache for each of so many views on one machine; none if the system does not tell its memory as Linux does.
 /// `root` is the directory that has `proc` and `sys`.
 pub fn cache_bytes(root: &Path, views: usize) -> Option<u64> {
     let memory = group_limits(root).into_iter().chain(machine_bytes(root)).min()?;
     Some((memory / CACHE_ONE_IN / views.max(1) as u64).max(CACHE_BYTES_MIN))
+}
+
+/// The cache of terms of an api node, on a machine whose views would have a cache of so many bytes.
+pub fn term_cache_bytes(view_cache_bytes: u64) -> usize {
+    (view_cache_bytes / TERM_CACHE_ONE_IN).clamp(*TERM_CACHE_BYTES.start(), *TERM_CACHE_BYTES.end()) as usize
 }
 
 fn machine_bytes(root: &Path) -> Option<u64> {
@@ -68,5 +78,10 @@ mod tests {
         let container = ("proc/self/cgroup", "5:cpu:/docker/a\n4:memory:/docker/a\n");
         let limit = ("sys/fs/cgroup/memory/memory.limit_in_bytes", "1073741824\n");
         assert_eq!(cache_mib(1, &[machine, container, limit]), Some(256));
+    }
+
+    #[test]
+    fn the_cache_of_terms_follows_within_its_bounds() {
+        assert_eq!([32, 1024, 4096].map(|mib| term_cache_bytes(mib << 20) >> 20), [64, 256, 512]);
     }
 }

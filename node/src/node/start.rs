@@ -1,7 +1,7 @@
 //! Starts the roles of a node, each with its settings from the topology.
 
 use super::roles::Roles;
-use super::{log_options, spare};
+use super::{log_options, memory, spare};
 use anyhow::{Result, ensure};
 use beam_api::{ApiOptions, ApiRole};
 use beam_control::repartition::Nodes;
@@ -122,6 +122,7 @@ impl Start {
             let names = (self.node.name.clone(), self.node.datacenter.clone());
             let (guard, peers, directory) = (self.guard.clone(), self.peers.clone(), self.directory.clone());
             let mut options = ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
+            options.term_cache_bytes = memory::term_cache_bytes(self.view_store.cache_bytes);
             let budget = self.view_store.budget.clone();
             options.limits.scratch = Some(ScratchSpace { directory: self.scratch_directory.as_path().into(), budget });
             let api = ApiRole::start(&self.env, options, names, guard, peers, directory, self.log.clone());

@@ -8,7 +8,7 @@ const NODES: usize = 9_000;
 /// Less than the term ids of the nodes take in a hash table.
 const MEMORY_BYTES: u64 = 512 << 10;
 
-const QUERIES: [&str; 13] = [
+const QUERIES: [&str; 18] = [
     "SELECT ?o (MIN(?text) AS ?first) (MAX(?text) AS ?last) { ?s :p ?o ; :text ?text } GROUP BY ?o ORDER BY ?o",
     "SELECT ?k (STRLEN(GROUP_CONCAT(?text)) AS ?n) { ?s :text ?text } GROUP BY (SUBSTR(MD5(?text), 1, 2) AS ?k) ORDER BY ?k",
     "SELECT (COUNT(*) AS ?n) { ?a :next+ ?b }",
@@ -22,15 +22,19 @@ const QUERIES: [&str; 13] = [
     "SELECT ?long { ?s :p ?o BIND(CONCAT(STR(?s), ' is a node that is linked with ', STR(?o)) AS ?long) } ORDER BY ?long",
     "SELECT ?item ?n { :catalogue :item ?item ; :edition ?n } ORDER BY ?item ?n",
     "SELECT (COUNT(*) AS ?n) { { SELECT DISTINCT ?b { ?a :p ?b } } { SELECT ?b (COUNT(*) AS ?k) { ?b ?p ?o } GROUP BY ?b } }",
+    "SELECT ?text { ?a :p ?b . ?b :text ?text } ORDER BY DESC(LCASE(?text)) LIMIT 2000",
+    "SELECT (COUNT(?text) AS ?n) { ?a :p ?b OPTIONAL { ?c :p ?b ; :text ?text FILTER(CONTAINS(?text, '7')) } }",
+    "SELECT ?k (MIN(CONCAT(?text, STR(?s))) AS ?first) { ?s :text ?text } GROUP BY (SUBSTR(MD5(?text), 1, 3) AS ?k) ORDER BY ?k",
+    "SELECT (COUNT(*) AS ?n) { ?a :p ?b FILTER(STRENDS(STR(?a), '1') || STRENDS(STR(?b), '2')) }",
+    "SELECT ?k (STRLEN(GROUP_CONCAT(DISTINCT ?item)) AS ?n) { VALUES ?m { 1 2 3 4 5 6 7 8 } :catalogue :item ?item ; :edition ?e
+        BIND(CONCAT(STR(?m), SUBSTR(STR(?item), 4, 1)) AS ?k) } GROUP BY ?k ORDER BY ?k",
 ];
 
 #[test]
 fn groups_sorts_and_their_terms_spill_with_any_number_of_partitions() {
     let mut expected = Vec::new();
     for partitions in [1, 3] {
-        let sizes =
-            Sizes::default().with(Size::BatchRows, 512).with(Size::ReadRows, 512).with(Size::ResidentTerms, 3000);
-        let cluster = Cluster::with(partitions, None, sizes);
+        let cluster = Cluster::with(partitions, None, Sizes::default().with(Size::ResidentTerms, 3000));
         let padding = "long ".repeat(50);
         for first in (0..NODES).step_by(1000) {
             let facts =

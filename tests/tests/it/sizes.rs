@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_backup::export::export;
-use beam_client::{Client, Position};
+use beam_client::{Client, Position, Scope, Statement};
 use beam_control::verify::verify;
 use beam_disk::sim::Loss;
 use beam_fanout::snapshot::Wanted;
@@ -59,6 +59,7 @@ async fn story(world: SimWorld) -> Result<()> {
     // Views write a checkpoint while they rest.
     env.sleep(REST).await;
     query(client).await?;
+    spill(client).await?;
     churn(client).await?;
 
     // Without the beginning of the log, one view copies the image of its twin, and a view with other ranges copies rows.
@@ -131,12 +132,28 @@ async fn query(client: &Client) -> Result<()> {
         ("?s ?p <urn:node>", NODES),
         ("?parent <urn:child> ?child . ?child <urn:says> ?text . ?parent <urn:says> ?own", NODES - 1),
         ("<urn:1> <urn:child>+ ?below", NODES - 1),
+        // A level of the tree has 2^k nodes, and each has k + 1 above it.
+        ("?above <urn:child>+ ?below", (0..8).map(|level| (level + 1) << level).sum()),
         ("<urn:1> <urn:link> ?a . ?a <urn:link> ?b . ?b <urn:link> ?c", 31),
         // Each has three facts, and node 3 also has two children.
         ("<urn:2> <urn:link> ?a . ?a ?p ?o", 31 * 3 + 2),
     ] {
         let found = client.query_all(&format!("SELECT DISTINCT * {{ {pattern} }}"), Position::Latest).await?.rows.len();
         ensure!(found == rows, "{pattern} has {found} rows, not {rows}");
+    }
+    Ok(())
+}
+
+/// Sorts and groups more texts than fit into memory.
+async fn spill(client: &Client) -> Result<()> {
+    let scope = Scope { memory_bytes: Some(128 << 10), ..Scope::default() };
+    for query in [
+        "SELECT ?s { ?s <urn:says> ?text } ORDER BY ?text",
+        "SELECT ?s (GROUP_CONCAT(?text) AS ?all) { ?s <urn:says> ?text } GROUP BY ?s (STRLEN(?text)) ORDER BY ?s",
+    ] {
+        let limited = Statement::new(query).scope(scope.clone());
+        let rows = client.query_statement(&limited, Position::Latest).await?.all().await?.rows;
+        ensure!(rows.len() == NODES && rows == client.query_all(query, Position::Latest).await?.rows, "{query}");
     }
     Ok(())
 }

@@ -126,6 +126,12 @@ sizes! {
     ResidentTerms = usize::MAX, tiny 96;
     /// The owner of an object counts its facts up to this number. Beyond that, all partitions estimate them.
     RareFacts = 1024, tiny 4;
+    /// A sort merges at most so many runs at a time. Usually the length of its texts allows no fewer.
+    MergedRuns = 512, tiny 3;
+    /// The deferred rows of an aggregate that are sorted by their groups in memory. More are divided into files first.
+    DeferredRows = 1 << 20, tiny 8;
+    /// The walks of a path are divided if their pairs take so many bytes. Usually the memory of its query decides.
+    PathPairBytes = usize::MAX, tiny 4 << 10;
 }
 
 /// A value for each [`Size`], and which of them were reached. Clones share that.

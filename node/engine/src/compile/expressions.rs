@@ -112,13 +112,7 @@ impl Compiler<'_> {
 
     pub(super) fn expression(&mut self, block: &mut Block, source: &E, wanted: Wanted) -> Result<Expression> {
         let mut uses = Uses::default();
-        let code = match self.code(block, &mut uses, source)? {
-            Code::Call(call, operands) => match kernel_input(source).filter(|_| call.kernel().is_some()) {
-                Some((variable, is_str)) => Code::Kernel { call, var: self.var(variable), is_str },
-                None => Code::Call(call, operands),
-            },
-            code => code,
-        };
+        let code = self.code(block, &mut uses, source)?;
         let formula = if self.optimizes(Optimization::Kernels) { self.formula(source, wanted)? } else { None };
         let can_travel = self.cx.site.combines_patterns() && !uses.is_local;
         let for_views =
@@ -332,16 +326,6 @@ impl Compiler<'_> {
 
 fn variable_pair(operands: &[E]) -> Option<[&Variable; 2]> {
     if let [E::Variable(a), E::Variable(b)] = operands { Some([a, b]) } else { None }
-}
-
-/// The variable of a call whose first argument is `?x` or `STR(?x)`, and whether it is the latter.
-fn kernel_input(call: &E) -> Option<(&Variable, bool)> {
-    let first = call.as_call()?.1.first()?;
-    match (first, first.as_call()) {
-        (E::Variable(variable), _) => Some((variable, false)),
-        (_, Some(("STR", [E::Variable(variable)]))) => Some((variable, true)),
-        _ => None,
-    }
 }
 
 /// Says how many arguments the function takes, or which one may have been meant.

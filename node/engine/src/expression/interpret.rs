@@ -1,7 +1,7 @@
-//! Runs the [interpreter](super::row) for the rows that kernels leave, once for each distinct input.
+//! Runs the [interpreter](super::row) for the rows that formulas leave, once for each distinct input.
 
 use super::row::Row;
-use super::{Code, Evaluation, Expression, LACKING};
+use super::{Evaluation, Expression, LACKING};
 use crate::Result;
 use crate::batch::Batch;
 use crate::context::{Context, lock};
@@ -9,10 +9,12 @@ use crate::ids::{Id, UNBOUND};
 use crate::memory::Held;
 use crate::meter::Meter;
 use crate::rewrite::Optimization;
-use crate::table::KeySet;
-use crate::terms::{EncodedTerms, Slices, lexical};
+use crate::table::{Inserted, KeySet};
+use crate::terms::Slices;
+use crate::values::Scalar;
 use beam_functions::Cell;
-use foldhash::HashMap;
+use beam_rdf::convert::from_oxrdf;
+use beam_wire::{TermId, codec};
 
 /// The work of keeping a computed term, for each of its bytes: it is copied, hashed and encoded.
 const KEPT_BYTE_STEPS: usize = 2;
@@ -25,79 +27,75 @@ pub struct Memo {
     held: Held,
 }
 
-impl Expression {
-    /// The ids of its results in some rows.
-    pub(super) async fn interpret_terms(&self, cx: &Context<'_>, batch: &Batch, rows: &[u32]) -> Result<Vec<Id>> {
-        // Most computed integers are small, and occur often.
-        let mut integers = HashMap::default();
-        let number = |cell: Cell<'_>, meter: &Meter<'_>| {
-            let integer = if let Cell::Integer(number) = cell { Some(number) } else { None };
-            if let Some(id) = integer.and_then(|number| integers.get(&number)) {
-                return Ok(*id);
-            }
-            meter.spend(KEPT_BYTE_STEPS * cell.steps())?;
-            let id = cx.ids.add(cell.into_term())?;
-            integers.extend(integer.map(|number| (number, id)));
-            let is_lacking = cx.site.lacks_terms() && id != UNBOUND && !cx.ids.term_id(id)?.is_inline();
-            Ok(if is_lacking { LACKING } else { id })
-        };
-        self.interpret(cx, batch, rows, number).await
-    }
+/// What is wanted of the value of an expression. One expression is always converted alike.
+#[derive(Clone, Copy)]
+pub enum Conversion {
+    /// Any id if its effective boolean value is true, and otherwise unbound.
+    Truth,
+    /// The id of its term.
+    Term,
+}
 
-    /// For some rows: the converted value, or unbound where it fails, or [`LACKING`]. One expression is always converted alike.
+/// The converted values of some rows.
+#[derive(Default)]
+struct Results {
+    ids: Vec<Id>,
+    /// The rows whose terms are in their term ids, which are numbered together in the end.
+    inline: Vec<(usize, TermId)>,
+}
+
+impl Expression {
+    /// For some rows: the converted value, or unbound where it fails, or [`LACKING`].
     pub(super) async fn interpret(
         &self,
         cx: &Context<'_>,
         batch: &Batch,
         rows: &[u32],
-        convert: impl FnMut(Cell<'_>, &Meter<'_>) -> Result<Id>,
+        conversion: Conversion,
     ) -> Result<Vec<Id>> {
         if rows.is_empty() {
             return Ok(Vec::new());
         }
         let vars = &self.uses.vars;
         let batch = batch.gather_only(rows, vars);
-        if self.uses.volatile {
-            return self.interpret_each(cx, &batch, convert).await;
+        if self.uses.volatile || is_scan_of_distinct_terms(cx, &batch) {
+            return self.interpret_each(cx, &batch, conversion).await;
         }
+
         let kept = lock(&cx.kept.memos).get_mut(&self.number).and_then(Vec::pop);
         let mut memo = kept.unwrap_or_else(|| Memo {
             inputs: KeySet::new(vars),
             results: Vec::new(),
-            held: cx.memory.hold("the results of its functions"),
+            held: cx.shortcuts.hold("the results of its functions"),
         });
-        let (numbers, firsts) = memo.inputs.insert(&batch);
-        memo.results.extend(self.interpret_each(cx, &batch.gather(&firsts), convert).await?);
+        let Inserted { numbers, firsts } = memo.inputs.insert(&batch);
+        memo.results.extend(self.interpret_each(cx, &batch.gather(&firsts), conversion).await?);
         let results = numbers.iter().map(|number| memo.results[*number as usize]).collect();
+
         let bytes = size_of::<Memo>() + memo.inputs.bytes() + size_of_val(&*memo.results);
-        if vars.iter().count() == 1 && cx.optimizes(Optimization::Memo) && cx.memory.can_spare(2 * bytes) {
+        if vars.iter().count() == 1 && cx.optimizes(Optimization::Memo) && cx.shortcuts.can_spare(2 * bytes) {
             memo.held.resize(bytes)?;
             lock(&cx.kept.memos).entry(self.number).or_default().push(memo);
         }
         Ok(results)
     }
 
-    async fn interpret_each(
-        &self,
-        cx: &Context<'_>,
-        batch: &Batch,
-        mut convert: impl FnMut(Cell<'_>, &Meter<'_>) -> Result<Id>,
-    ) -> Result<Vec<Id>> {
+    async fn interpret_each(&self, cx: &Context<'_>, batch: &Batch, conversion: Conversion) -> Result<Vec<Id>> {
         let mut slices = Slices::new(batch, self.uses.terms.clone()).and_values(&self.uses.values);
-        let mut results = Vec::with_capacity(batch.len);
+        let mut results = Results::default();
         let mut meter = cx.meter("the terms that its functions compute");
         while let Some((rows, terms)) = slices.next(cx).await? {
-            while results.len() < rows.end {
+            while results.ids.len() < rows.end {
                 // After a move to another thread, this goes on with the row that was too long.
                 let some_rows = |meter: &Meter<'_>| {
-                    while results.len() < rows.end && !meter.is_pause_due() {
-                        let (cell, lacks_term) =
-                            self.evaluate(Evaluation { cx, meter }, batch, results.len(), &terms)?;
-                        results.push(if lacks_term {
-                            LACKING
-                        } else {
-                            cell.map_or(Ok(UNBOUND), |cell| convert(cell, meter))?
-                        });
+                    let on = Evaluation { cx, meter };
+                    while results.ids.len() < rows.end && !meter.is_pause_due() {
+                        let id = match Row::new(on, batch, results.ids.len(), &terms).value(&self.code)? {
+                            (_, true) => LACKING,
+                            (Some(cell), false) => results.convert(on, cell, conversion)?,
+                            (None, false) => UNBOUND,
+                        };
+                        results.ids.push(id);
                         meter.set_reserved(0);
                     }
                     Ok(())
@@ -106,27 +104,49 @@ impl Expression {
                 cx.work_steps(meter.take_steps()).await;
             }
         }
-        Ok(results)
+        results.numbered(cx)
+    }
+}
+
+/// Whether the rows look like a part of a scan of objects that all differ. A memo would never be of use then.
+fn is_scan_of_distinct_terms(cx: &Context<'_>, batch: &Batch) -> bool {
+    let [(_, ids)] = &batch.columns[..] else { return false };
+    ids.len() as f64 > cx.few_rows() && ids.is_sorted_by(|a, b| a < b)
+}
+
+impl Results {
+    /// The id for the next row.
+    #[inline]
+    fn convert(&mut self, on: Evaluation<'_>, cell: Cell<'_>, conversion: Conversion) -> Result<Id> {
+        if let Conversion::Truth = conversion {
+            return Ok(if cell.truth() == Some(true) { 0 } else { UNBOUND });
+        }
+        if let Cell::Integer(number) = cell
+            && let Some(term) = Scalar::integer(number).id()
+        {
+            return Ok(self.postpone(term));
+        }
+
+        on.meter.spend(KEPT_BYTE_STEPS * cell.steps())?;
+        // A triple term that nests too deep is unbound.
+        let Ok(term) = from_oxrdf(cell.into_term()) else { return Ok(UNBOUND) };
+        match TermId::of(&term) {
+            id if id.is_inline() => Ok(self.postpone(id)),
+            _ if on.cx.site.lacks_terms() => Ok(LACKING),
+            id => on.cx.ids.add_encoded(id, || codec::encode(&term)),
+        }
     }
 
-    /// The value in one row, and whether a term was missing.
-    #[inline]
-    fn evaluate<'a>(
-        &'a self,
-        on: Evaluation<'a>,
-        batch: &'a Batch,
-        number: usize,
-        terms: &'a EncodedTerms,
-    ) -> Result<(Option<Cell<'a>>, bool)> {
-        let Code::Kernel { call, var, is_str } = &self.code else {
-            return Row::new(on, batch, number, terms).value(&self.code);
-        };
-        let id = batch.cell(*var, number);
-        let Some(encoded) = terms.get(id) else { return Ok((None, id != UNBOUND)) };
-        let kernel = call.kernel().expect("it was compiled as one");
-        match lexical(encoded, *is_str).map(|bytes| kernel.evaluate(bytes, on.meter)).transpose() {
-            Ok(cell) => Ok((cell, false)),
-            Err(error) => on.meter.failure(error).map_or(Ok((None, false)), Err),
+    fn postpone(&mut self, term: TermId) -> Id {
+        self.inline.push((self.ids.len(), term));
+        UNBOUND
+    }
+
+    fn numbered(mut self, cx: &Context<'_>) -> Result<Vec<Id>> {
+        if !self.inline.is_empty() {
+            let ids = cx.number(self.inline.iter().map(|(_, term)| Some(*term)))?;
+            self.inline.iter().zip(ids).for_each(|((row, _), id)| self.ids[*row] = id);
         }
+        Ok(self.ids)
     }
 }

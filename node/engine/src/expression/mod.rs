@@ -14,10 +14,10 @@ use super::bits::Bits;
 use super::context::{Context, Cx};
 use super::ids::{Id, UNBOUND};
 use super::terms::EncodedTerms;
-use crate::meter::Meter;
 use crate::values::{Scalar, Truth};
-use beam_functions::{Call, Cell, List, Operator, Value};
+use beam_functions::{Call, List, Operator, Value};
 use beam_wire::TermId;
+use interpret::Conversion;
 use oxrdf::Term;
 use row::Row;
 
@@ -100,12 +100,6 @@ pub enum Code {
     Plus(Box<Code>),
     Minus(Box<Code>),
     Call(Box<Call>, Vec<Code>),
-    /// A whole expression that is a call with a kernel, of `?x` or of `STR(?x)`. It works on encoded terms.
-    Kernel {
-        call: Box<Call>,
-        var: Var,
-        is_str: bool,
-    },
 }
 
 impl Code {
@@ -123,8 +117,7 @@ impl Expression {
     pub async fn filter(&self, cx: &Context<'_>, batch: Batch) -> Result<Batch> {
         let mut truths = self.by_kernels(cx, &batch, Truth::Unknown, Formula::truths).await?;
         let unknown = batch.rows_where(|row| truths[row] == Truth::Unknown);
-        let is_true = |cell: Cell<'_>, _: &Meter<'_>| Ok(if cell.truth() == Some(true) { 0 } else { UNBOUND });
-        for (row, result) in unknown.iter().zip(self.interpret(cx, &batch, &unknown, is_true).await?) {
+        for (row, result) in unknown.iter().zip(self.interpret(cx, &batch, &unknown, Conversion::Truth).await?) {
             truths[*row as usize] = if result == LACKING { Truth::Unknown } else { (result != UNBOUND).into() };
         }
         if !cx.site.lacks_terms() || unknown.is_empty() && batch.get(UNDECIDED).is_none() {
@@ -166,7 +159,7 @@ impl Expression {
         let values = self.by_kernels(cx, batch, Scalar::Unknown, Formula::evaluate).await?;
         let mut ids = cx.number(values.iter().map(|value| value.id()))?;
         let unknown = batch.rows_where(|row| ids[row] == UNBOUND && !matches!(values[row], Scalar::Error));
-        for (row, id) in unknown.iter().zip(self.interpret_terms(cx, batch, &unknown).await?) {
+        for (row, id) in unknown.iter().zip(self.interpret(cx, batch, &unknown, Conversion::Term).await?) {
             ids[*row as usize] = id;
         }
         Ok(ids)
@@ -184,7 +177,7 @@ impl Expression {
             }
         }
         let unknown = batch.rows_where(|row| matches!(values[row], Scalar::Unknown));
-        let ids = self.interpret_terms(cx, batch, &unknown).await?;
+        let ids = self.interpret(cx, batch, &unknown, Conversion::Term).await?;
         let (rows, ids): (Vec<u32>, Vec<Id>) = unknown.into_iter().zip(ids).filter(|(_, id)| *id != LACKING).unzip();
         for (row, value) in rows.into_iter().zip(cx.values(&ids).await?) {
             values[row as usize] = value;

@@ -8,9 +8,10 @@ use crate::context::Cx;
 use crate::ids::{Id, UNBOUND};
 use crate::meter::Meter;
 use crate::terms::{EncodedTerms, borrow, decode, lexical};
-use beam_functions::{Arguments, Budget, Cell, Operator, Stopped};
+use beam_functions::{Arguments, Budget, Cell, Kernel, Operator, Stopped};
 use oxiri::Iri;
 use oxrdf::BlankNode;
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -118,14 +119,31 @@ impl<'a> Row<'a> {
             Code::Plus(operand) => self.called(beam_functions::plus(self.read(operand)?))?,
             Code::Minus(operand) => self.called(beam_functions::minus(self.read(operand)?))?,
             Code::Call(call, operands) => {
+                if let Some(Kernel::Test(test)) = call.kernel()
+                    && let Some(text) = self.text(&operands[0])
+                {
+                    return self.called(test.evaluate(&text, self.on.meter));
+                }
                 let mut arguments = Arguments::new();
                 for operand in operands {
                     arguments.push(self.evaluate(operand)?);
                 }
                 self.called(call.evaluate(arguments, &self.on))?
             }
-            Code::Kernel { .. } => unreachable!("only a whole expression is a kernel"),
         })
+    }
+
+    /// The bytes of a string, if kernels can compute them. Otherwise the plain way finds the value, or the error.
+    fn text(&self, code: &'a Code) -> Option<Cow<'a, [u8]>> {
+        match code {
+            Code::Variable(var) => lexical(self.terms.get(self.id(*var)?)?, false).map(Cow::Borrowed),
+            Code::Text(var) => lexical(self.terms.get(self.id(*var)?)?, true).map(Cow::Borrowed),
+            Code::Call(call, operands) => {
+                let Kernel::Rewrite(rewrite) = call.kernel()? else { return None };
+                self.called(rewrite.evaluate(self.text(&operands[0])?, self.on.meter))?
+            }
+            _ => None,
+        }
     }
 
     /// An operand whose text is read by an operator that has no budget.

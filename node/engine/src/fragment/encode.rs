@@ -5,7 +5,7 @@ use crate::batch::{Batch, KEY, Var, WEIGHT};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::{Id, UNBOUND};
-use crate::table::KeySet;
+use crate::table::{Inserted, KeySet};
 use beam_wire::env::Size;
 use beam_wire::message::query::PieceRows;
 use beam_wire::{CallError, Code, TermId};
@@ -56,7 +56,7 @@ fn dictionary(cx: Cx<'_>, column: &[Id]) -> (Vec<u32>, Vec<Id>) {
     let numbered =
         |ids: &[Id]| KeySet::new(&Bits::from_iter([KEY])).insert(&Batch::of(ids.len()).with(KEY, ids.to_vec()));
     let probed = cx.sizes().limit(Size::ProbedCells, listed.len());
-    if listed.len() > probed && numbered(&listed[..probed]).1.len() + probed / REPEATED_ONE_IN >= probed {
+    if listed.len() > probed && numbered(&listed[..probed]).firsts.len() + probed / REPEATED_ONE_IN >= probed {
         let steps = std::iter::once(0).chain(column.windows(2).map(|pair| u32::from(pair[0] != pair[1])));
         let positions = steps.scan(0, |position, step| {
             *position += step;
@@ -64,6 +64,6 @@ fn dictionary(cx: Cx<'_>, column: &[Id]) -> (Vec<u32>, Vec<Id>) {
         });
         return (positions.collect(), listed);
     }
-    let (positions, firsts) = numbered(column);
+    let Inserted { numbers: positions, firsts } = numbered(column);
     (positions, firsts.iter().map(|row| column[*row as usize]).collect())
 }

@@ -11,7 +11,7 @@ use crate::context::Cx;
 use crate::expression::LACKING;
 use crate::ids::{Id, UNBOUND};
 use crate::plan::{Aggregation, Function};
-use crate::table::KeySet;
+use crate::table::{Inserted, KeySet};
 use crate::values::Scalar;
 use async_fn_stream::try_fn_stream;
 use futures::TryStreamExt;
@@ -91,7 +91,7 @@ impl<'a> Groups<'a> {
             self.rows.append(batch.keep(&self.vars));
             return Ok(Batch::default());
         }
-        let (groups, new) = self.keys.insert(&batch);
+        let Inserted { numbers: groups, firsts: new } = self.keys.insert(&batch);
         self.rows.append(batch.gather_only(&new, &self.vars));
         self.counts.resize(self.rows.len, 0);
         self.added += batch.len;

@@ -212,23 +212,16 @@ impl<'a> Star<'a> {
         self.fanout.min(groups) * keys as f64
     }
 
-    /// Evaluates the expressions for undecided rows.
-    async fn decode(&self, cx: Cx<'a>, chunk: FragmentRows, keys: &Batch, columns: &Columns) -> Result<Batch> {
+    /// The rows of a chunk. The expressions are evaluated here for undecided ones.
+    fn decode(&self, cx: Cx<'a>, chunk: FragmentRows, keys: &Batch, columns: &Columns) -> Result<Rows<'a>> {
         let FragmentRows { rows, are_undecided } = chunk;
         let further = if are_undecided { &columns.rechecked } else { &columns.partials };
         let batch = decode(cx, rows, keys, &[&columns.returned[..], further].concat())?;
         if !are_undecided {
-            return Ok(batch);
+            return Ok(stream::iter([Ok(batch)]).boxed());
         }
         let needed = &batch.vars() | &self.vars;
-        let mut rows = run_here(cx, &self.expressions, batch.into_rows(cx), needed);
-        let mut held = cx.memory.for_buffer().hold("the rows of a fragment");
-        let mut decided = Batch::default();
-        while let Some(batch) = rows.try_next().await? {
-            decided.append(batch);
-            held.resize(decided.bytes())?;
-        }
-        Ok(decided)
+        Ok(run_here(cx, &self.expressions, batch.into_rows(cx), needed))
     }
 
     fn fragment(&self, cx: Cx<'_>, keys: &Batch, columns: &Columns, wanted: FragmentOptions) -> Result<Fragment> {
@@ -316,20 +309,32 @@ impl<'a> Request<'a> {
     fn rows_of(self: Arc<Self>, cx: Cx<'a>, reply: Reply) -> Rows<'a> {
         match reply {
             Reply::Skipped(rows) => stream::iter([Ok(Batch::of(rows))]).boxed(),
-            Reply::Rows { keys, chunks } => Box::pin(stream::once(async move {
-                let keys = self.keys.slice(keys);
-                let mut rows = Batch::default();
-                for chunk in chunks {
-                    rows.append(self.star.decode(cx, chunk, &keys, &self.columns).await?.keep(&self.vars));
-                }
-                Ok(rows)
-            })),
+            Reply::Rows { keys, chunks } => self.united(cx, keys, chunks),
             Reply::LeftOut { keys, centres } => {
                 lock(&cx.kept.frequent).extend(&centres);
                 let of_centre = move |centre| self.rows_of_frequent(cx, self.keys.slice(keys.clone()), centre);
                 stream::iter(centres).map(of_centre).try_flatten().boxed()
             }
         }
+    }
+
+    /// The rows of some chunks as one batch, unless the steps for undecided rows make them too many.
+    fn united(self: Arc<Self>, cx: Cx<'a>, keys: Range<usize>, chunks: Vec<FragmentRows>) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let keys = self.keys.slice(keys);
+            let mut united = Batch::default();
+            for chunk in chunks {
+                let mut rows = self.star.decode(cx, chunk, &keys, &self.columns)?;
+                while let Some(batch) = rows.try_next().await? {
+                    if united.len >= cx.full_rows() {
+                        out.emit(std::mem::take(&mut united)).await;
+                    }
+                    united.append(batch.keep(&self.vars));
+                }
+            }
+            out.emit(united).await;
+            Ok(())
+        }))
     }
 
     /// Joins the steps of the star at the api node, for the keys that agree with one centre.

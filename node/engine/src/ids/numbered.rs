@@ -1,4 +1,7 @@
 //! Numbers term ids in the order of their arrival. The newest are in a hash table, and the others in files.
+//!
+//! Sorted rows ask for their terms in no order, which would take a read for each. A term id needs a quarter of the memory
+//! without its hash table, so the first ones also stay in a list.
 
 use crate::memory::{Held, Memory};
 use crate::spill::{Records, Scratch, SortedRuns};
@@ -53,8 +56,31 @@ pub struct NumberedTerms {
 }
 
 struct Files {
+    /// The first terms of `by_number`, and their memory.
+    listed: Vec<TermId>,
+    listed_held: Held,
     by_number: Records<ID_BYTES>,
     by_term: SortedRuns<NUMBERED_BYTES>,
+}
+
+impl Files {
+    /// Keeps further terms in the list, if there is memory to spare.
+    fn list(&mut self, terms: &[TermId], room: &Room) -> Result<()> {
+        let is_long = room.sizes.is_reached(Size::ResidentTerms, self.listed.len());
+        if !is_long && self.listed_held.memory().can_spare(size_of_val(terms)) {
+            self.listed_held.grow(size_of_val(terms))?;
+            self.listed.reserve_exact(terms.len());
+            self.listed.extend_from_slice(terms);
+        }
+        Ok(())
+    }
+
+    fn term(&mut self, number: usize) -> Result<TermId> {
+        match self.listed.get(number) {
+            Some(term) => Ok(*term),
+            None => self.by_number.get(number).map(TermId),
+        }
+    }
 }
 
 impl NumberedTerms {
@@ -134,7 +160,9 @@ impl NumberedTerms {
             Some(files) => files,
             none => {
                 let by_term = SortedRuns::create(scratch, Room::filter_bytes_max(self.held.memory()))?;
-                none.insert(Box::new(Files { by_number: Records::create(scratch)?, by_term }))
+                let listed_held = self.room.memory.for_buffer().hold("its terms");
+                let by_number = Records::create(scratch)?;
+                none.insert(Box::new(Files { listed: Vec::new(), listed_held, by_number, by_term }))
             }
         };
         self.numbering = Numbering::default();
@@ -147,6 +175,9 @@ impl NumberedTerms {
             record
         };
         files.by_term.add(terms.iter().zip(files.by_number.len() as u32..).map(record).collect())?;
+        if files.listed.len() == files.by_number.len() {
+            files.list(&terms, &self.room)?;
+        }
         files.by_number.extend(terms.into_iter().map(|term| term.0))
     }
 
@@ -155,20 +186,21 @@ impl NumberedTerms {
     pub fn term(&mut self, number: u32) -> Result<TermId> {
         let spilled = self.spilled();
         match &mut self.files {
-            Some(files) if (number as usize) < spilled => files.by_number.get(number as usize).map(TermId),
+            Some(files) if (number as usize) < spilled => files.term(number as usize),
             _ => Ok(*self.resident.get(number as usize - spilled).unwrap_or(&TermId::DEFAULT_GRAPH)),
         }
     }
 
     /// The same for many numbers. The files are read in order.
     pub fn terms(&mut self, numbers: impl Iterator<Item = u32>) -> Result<Vec<TermId>> {
-        if self.files.is_none() {
-            return Ok(numbers
-                .map(|number| *self.resident.get(number as usize).unwrap_or(&TermId::DEFAULT_GRAPH))
-                .collect());
-        }
+        let Some(files) = &self.files else {
+            let resident = |number: u32| *self.resident.get(number as usize).unwrap_or(&TermId::DEFAULT_GRAPH);
+            return Ok(numbers.map(resident).collect());
+        };
         let mut wanted = Vec::from_iter(numbers.zip(0u32..));
-        wanted.sort_unstable();
+        if files.listed.len() < files.by_number.len() {
+            wanted.sort_unstable();
+        }
         let mut terms = vec![TermId::DEFAULT_GRAPH; wanted.len()];
         for (number, position) in wanted {
             terms[position as usize] = self.term(number)?;

@@ -12,7 +12,7 @@ use crate::cost::Cost;
 use crate::fragment::Printer;
 use crate::plan::Join;
 use crate::provider::RowProvider;
-use crate::table::{KeySet, Table};
+use crate::table::{Inserted, KeySet, Table};
 use crate::{Id, Result};
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
@@ -153,7 +153,7 @@ impl Classify {
         let (mut nodes, mut classes) = (Batch::default(), Vec::new());
         let mut members = self.members.rows(cx, &Table::new(keys, &on));
         while let Some(batch) = members.try_next().await? {
-            let (numbers, new) = seen.insert(&batch);
+            let Inserted { numbers, firsts: new } = seen.insert(&batch);
             nodes.append(batch.gather_only(&new, &vars));
             classes.extend(numbers.into_iter().zip(batch.column(self.given).iter().copied()));
             held.resize(seen.bytes() + nodes.bytes() + size_of_val(&*classes))?;

@@ -2,7 +2,7 @@
 //!
 //! For `?a :knows ?b` with ?a bound, the id of ?a leads to the list of its ?b without reading a page. It is chosen in a view, for a constant
 //! predicate outside of `GRAPH ?g`, once there were enough keys. The view caches the lists for all queries, and they
-//! count against the memory of each query that uses them. Recent triples come beside them, and keys that have lost facts
+//! count as shortcuts of each query that uses them. Recent triples come beside them, and keys that have lost facts
 //! are read in another way.
 //!
 //! If the lists of all keys are too large, a *predicate scan* makes those of one batch: a semi-join of the predicate's rows with a bitmap of
@@ -55,7 +55,7 @@ impl Index {
         let mut indexes = lock(&cx.kept.indexes);
         let (count, index) = indexes.entry(key).or_default();
         if index.is_none() {
-            let facts = cx.data.indexed(property(triple, from), count.keys)?;
+            let facts = cx.data.indexed(property(triple, from), count.keys, &cx.options.limits.control)?;
             *index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from))?;
         }
         if index.is_none() {
@@ -69,12 +69,12 @@ impl Index {
         let (_, from) = key;
         let keys = triple.slots[from].column(batch);
         let mut steps = cx.data.scan_lists(property(triple, from), &keys);
-        let mut held = cx.memory.hold("its indexes");
+        let mut held = cx.shortcuts.hold("its indexes");
         let index = loop {
             let step = steps.try_next().await?;
             held.resize(0)?;
             match step {
-                Some(ListScan::Unfinished { bytes }) if cx.memory.can_spare(bytes) => held.resize(bytes)?,
+                Some(ListScan::Unfinished { bytes }) if cx.shortcuts.can_spare(bytes) => held.resize(bytes)?,
                 Some(ListScan::Finished(facts)) => break Index::hold(cx, facts, from)?,
                 Some(ListScan::Unfinished { .. }) | None => break None,
             }
@@ -89,10 +89,10 @@ impl Index {
     /// None if the query cannot spare the memory.
     fn hold(cx: Cx<'_>, mut facts: Indexed, from: usize) -> Result<Option<Arc<Index>>> {
         let bytes = facts.adjacency.bytes() + CHANGED_KEY_BYTES * (facts.changed.len() + facts.added.len());
-        if !cx.memory.can_spare(bytes) {
+        if !cx.shortcuts.can_spare(bytes) {
             return Ok(None);
         }
-        let mut held = cx.memory.hold("its indexes");
+        let mut held = cx.shortcuts.hold("its indexes");
         held.resize(bytes)?;
         facts.added.sort_unstable();
         let added = ChangedKeys::new(facts.added.iter().map(|[key, _]| *key).collect());

@@ -2,21 +2,27 @@
 //!
 //! Sums and extremes are [values](crate::values) in a column. What these cannot take, such as a long text or a number of a hundred
 //! digits, goes to an accumulator of `beam-functions` for its group. In the end, the value joins that accumulator, if there is one.
+//! Accumulators take no further rows once they have filled the memory. Those rows are [deferred](super::deferred).
 
+use super::deferred::by_group;
 use super::distinct::first_rows;
 use crate::Result;
-use crate::batch::{Batch, KEY};
+use crate::batch::{Batch, KEY, UNDECIDED, Var, WEIGHT};
+use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::{Id, UNBOUND};
+use crate::memory::Held;
 use crate::meter::Meter;
 use crate::plan::{Aggregation, Function};
 use crate::rewrite::Optimization;
-use crate::spill::Overflow;
+use crate::spill::{Overflow, Spilled};
 use crate::table::KeySet;
-use crate::terms::Slices;
+use crate::terms::{EncodedTerms, Slices};
 use crate::values::Scalar;
 use beam_functions::{Accumulator, Aggregate, Cell, Operator};
+use beam_segments::numbering::ABSENT;
 use beam_wire::TermId;
+use foldhash::HashSet;
 use futures::TryStreamExt;
 use oxrdf::{Literal, Term};
 use std::cmp::Ordering;
@@ -27,34 +33,54 @@ const ACCUMULATOR_BYTES: usize = 192;
 /// The work of decoding a term for an accumulator, in nanoseconds.
 const ELEMENT_STEPS: usize = 100;
 
+/// The rows for accumulators have a term in this column, the number of their group as [`KEY`], and a [`WEIGHT`].
+const ELEMENT: Var = UNDECIDED + 1;
+
 /// Each column has a cell for each group, if the function needs it.
 pub struct State<'a> {
     pub aggregation: &'a Aggregation,
-    /// For DISTINCT: the values so far, each with the number of its group as [`KEY`], and those that did not fit.
-    seen: Option<KeySet>,
-    overflow: Overflow,
+    distinct: Option<DistinctValues>,
     counts: Vec<i128>,
-    /// The sample, or the term of the extreme value.
+    /// The sample, the term of the extreme value, or the result of an accumulator.
     ids: Vec<Id>,
     /// Unknown before the first value, and an error once the aggregate has failed.
     values: Vec<Scalar>,
     accumulators: Vec<Option<Box<Accumulator>>>,
+    /// For MIN and MAX, the term that each accumulator has chosen.
+    chosen: Vec<Id>,
     accumulator_bytes: usize,
+    held: Held,
+    deferred: Option<Spilled>,
+}
+
+/// For DISTINCT: the values so far, each with the number of its group as [`KEY`], and those that did not fit.
+struct DistinctValues {
+    seen: KeySet,
+    overflow: Overflow,
+    held: Held,
 }
 
 impl<'a> State<'a> {
-    pub fn new(aggregation: &'a Aggregation) -> State<'a> {
-        let (counts, ids, values, accumulators) = Default::default();
-        let seen = aggregation.distinct.as_ref().map(|vars| KeySet::new(&vars.with(KEY)));
+    /// What one more row may add to its memory, apart from an accumulator.
+    pub const ROW_BYTES: usize = 64 + KeySet::ROW_BYTES;
+
+    pub fn new(cx: Cx<'_>, aggregation: &'a Aggregation) -> State<'a> {
+        let distinct = aggregation.distinct.as_ref().map(|vars| DistinctValues {
+            seen: KeySet::new(&vars.with(KEY)),
+            overflow: Overflow::default(),
+            held: cx.memory.hold("its groups"),
+        });
         State {
             aggregation,
-            seen,
-            overflow: Overflow::default(),
-            counts,
-            ids,
-            values,
-            accumulators,
+            distinct,
+            counts: Vec::new(),
+            ids: Vec::new(),
+            values: Vec::new(),
+            accumulators: Vec::new(),
+            chosen: Vec::new(),
             accumulator_bytes: 0,
+            held: cx.memory.hold(aggregation.accumulated()),
+            deferred: None,
         }
     }
 
@@ -64,40 +90,62 @@ impl<'a> State<'a> {
         if let Function::Other(_) = self.aggregation.function {
             self.values.resize(groups, Scalar::Unknown);
             self.accumulators.resize_with(groups, || None);
+            self.chosen.resize(groups, UNBOUND);
         }
     }
 
-    /// Its memory once it has grown to so many groups.
-    pub fn bytes(&self, groups: usize) -> usize {
-        let value = if let Function::Other(_) = self.aggregation.function {
-            size_of::<Scalar>() + size_of::<usize>()
-        } else {
-            0
+    /// The memory of its cells for one group. It counts its distinct values and its accumulators by itself.
+    pub fn group_bytes(&self) -> usize {
+        let of_value = match self.aggregation.function {
+            Function::Other(_) => size_of::<Scalar>() + size_of::<usize>() + size_of::<Id>(),
+            Function::Count | Function::Sample => 0,
         };
-        self.seen.as_ref().map_or(0, KeySet::bytes)
-            + groups * (size_of::<i128>() + size_of::<Id>() + value)
-            + self.accumulator_bytes
+        size_of::<i128>() + size_of::<Id>() + of_value
     }
 
     /// Adds rows, each to the group with its number.
     pub async fn add(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
         debug_assert_eq!(groups.len(), batch.len);
-        let Some(seen) = &mut self.seen else { return self.add_all(cx, batch, groups).await };
-        let vars = self.aggregation.reads();
-        let mut values = batch.clone().keep(&vars).with(KEY, groups.to_vec());
-        // GROUP_CONCAT keeps the order of its input, and holds far more than these ids anyway.
-        if !matches!(self.aggregation.function, Function::Other(Aggregate::GroupConcat(_))) {
-            values = self.overflow.divert(cx, values, seen, &vars.with(KEY), seen.bytes())?;
-        }
-        let new = seen.unseen(&values);
+        let Some(DistinctValues { seen, overflow, held }) = &mut self.distinct else {
+            return self.add_all(cx, batch, groups).await;
+        };
+
+        let values = batch.clone().keep(&self.aggregation.reads()).with(KEY, groups.to_vec());
+        let bytes = seen.bytes();
+        let new = if !self.aggregation.is_distinct_concat() {
+            let (values, inserted) = overflow.insert(cx, values, seen, bytes)?;
+            values.gather(&inserted.firsts)
+        } else if self.deferred.is_none() && (self.accumulators.len() == 1 || !Spilled::is_due(cx, bytes)) {
+            seen.unseen(&values)
+        } else {
+            // The files of an overflow would lose the order of the rows. Deferred rows keep it, and are made distinct later.
+            if self.deferred.is_none() {
+                self.deferred = Some(Spilled::create(cx)?);
+            }
+            let numbers = seen.find(&values);
+            values.filter(|row| numbers[row] == ABSENT)
+        };
+        held.resize(seen.bytes())?;
         self.add_all(cx, &new, &new.column(KEY)).await
     }
 
-    /// After the last row, adds the distinct values that are in files.
-    pub async fn add_overflow(&mut self, cx: Cx<'_>) -> Result<()> {
-        self.seen = None;
+    /// After the last row, adds all that is in files.
+    pub async fn complete(&mut self, cx: Cx<'_>) -> Result<()> {
+        if let Some(overflow) = self.distinct.take().map(|distinct| distinct.overflow) {
+            self.add_overflow(cx, overflow).await?;
+        }
+        if self.aggregation.function.extreme().is_some() {
+            self.accumulate_extremes(cx).await?;
+        }
+        match self.deferred.take() {
+            Some(file) => self.add_deferred(cx, file).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn add_overflow(&mut self, cx: Cx<'_>, overflow: Overflow) -> Result<()> {
         let vars = self.aggregation.reads().with(KEY);
-        for part in Vec::from_iter(std::mem::take(&mut self.overflow).read()) {
+        for part in Vec::from_iter(overflow.read()) {
             let mut values = first_rows(cx, part, vars.clone(), vars.clone());
             while let Some(new) = values.try_next().await? {
                 self.add_all(cx, &new, &new.column(KEY)).await?;
@@ -129,7 +177,7 @@ impl<'a> State<'a> {
         let rest = batch.gather(&rows);
         let groups = Vec::from_iter(rows.iter().map(|row| groups[*row as usize]));
         let weights = if aggregation.function.extreme().is_some() { vec![1; rest.len] } else { rest.weights() };
-        self.accumulate(cx, aggregation.ids(cx, &rest).await?, &groups, &weights).await
+        self.accumulate(cx, elements(aggregation.ids(cx, &rest).await?, groups, weights)).await
     }
 
     async fn count(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
@@ -190,63 +238,154 @@ impl<'a> State<'a> {
         }))
     }
 
-    async fn accumulate(&mut self, cx: Cx<'_>, ids: Vec<Id>, groups: &[u32], weights: &[u32]) -> Result<()> {
-        let batch = Batch::of(ids.len()).with(KEY, ids);
-        let mut slices = Slices::new(&batch, batch.vars());
-        let is_text = matches!(self.aggregation.function, Function::Other(Aggregate::GroupConcat(_)));
-        let mut meter = cx.meter(if is_text { "the texts of GROUP_CONCAT" } else { "its groups" });
-        while let Some((rows, terms)) = slices.next(cx).await? {
-            for row in rows {
-                let (group, id) = (groups[row] as usize, batch.cell(KEY, row));
-                if id == UNBOUND || matches!(self.values[group], Scalar::Error) {
-                    self.values[group] = Scalar::Error;
-                    continue;
-                }
-                for _ in 0..weights[row] {
-                    let slot = &mut self.accumulators[group];
-                    let before = slot.as_ref().map_or(0, |accumulator| ACCUMULATOR_BYTES + accumulator.heap_bytes());
-                    let accumulator = slot.get_or_insert_with(|| self.aggregation.accumulator());
-                    meter.transient(|meter| accumulate(accumulator, terms.term(id)?, meter)).await?;
-                    // What has grown stays reserved here until the caller counts it.
-                    let grown = (ACCUMULATOR_BYTES + accumulator.heap_bytes()).saturating_sub(before);
-                    self.accumulator_bytes += grown;
-                    meter.take(grown)?;
-                    if meter.is_pause_due() {
-                        cx.work_steps(meter.take_steps()).await;
-                    }
+    /// Adds [`elements`] to their accumulators, or defers them.
+    async fn accumulate(&mut self, cx: Cx<'_>, rows: Batch) -> Result<()> {
+        let mut slices = Slices::new(&rows, Bits::from_iter([ELEMENT]));
+        let mut meter = cx.meter(self.aggregation.accumulated());
+        let mut added = 0;
+        while self.deferred.is_none()
+            && let Some((slice, terms)) = slices.next(cx).await?
+        {
+            while added < slice.end && self.deferred.is_none() {
+                self.add_element(cx, &mut meter, &rows, added, &terms).await?;
+                added += 1;
+                // A single group would be no smaller later.
+                if self.accumulators.len() > 1 && Spilled::is_due(cx, self.accumulator_bytes) {
+                    self.deferred = Some(Spilled::create(cx)?);
                 }
             }
         }
         cx.work_steps(meter.take_steps()).await;
+
+        match &mut self.deferred {
+            Some(file) => file.write(&rows.slice(added..rows.len)),
+            None => Ok(()),
+        }
+    }
+
+    /// Adds the extreme value of each group to its accumulator, if it has one or may get one.
+    async fn accumulate_extremes(&mut self, cx: Cx<'_>) -> Result<()> {
+        for first in (0..self.ids.len()).step_by(cx.full_rows()) {
+            let has_both = |group: &usize| {
+                self.ids[*group] != UNBOUND && (self.accumulators[*group].is_some() || self.deferred.is_some())
+            };
+            let groups = Vec::from_iter((first..self.ids.len().min(first + cx.full_rows())).filter(has_both));
+            if !groups.is_empty() {
+                let ids = groups.iter().map(|group| self.ids[*group]).collect();
+                let weights = vec![1; groups.len()];
+                self.accumulate(cx, elements(ids, groups.into_iter().map(|group| group as u32).collect(), weights))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Finishes each group of some deferred rows before the next begins.
+    async fn add_deferred(&mut self, cx: Cx<'_>, file: Spilled) -> Result<()> {
+        let mut batches = by_group(cx, file, 0..self.accumulators.len());
+        let mut meter = cx.meter(self.aggregation.accumulated());
+        let mut current = None;
+        let mut seen = HashSet::default();
+        let mut seen_held = cx.memory.hold("its groups");
+        while let Some(rows) = batches.try_next().await? {
+            let mut slices = Slices::new(&rows, Bits::from_iter([ELEMENT]));
+            while let Some((slice, terms)) = slices.next(cx).await? {
+                for row in slice {
+                    let group = rows.cell(KEY, row) as usize;
+                    if let Some(last) = current.replace(group).filter(|last| *last != group) {
+                        self.finish_accumulator(cx, last).await?;
+                        seen = HashSet::default();
+                    }
+                    if !self.aggregation.is_distinct_concat() || seen.insert(rows.cell(ELEMENT, row)) {
+                        self.add_element(cx, &mut meter, &rows, row, &terms).await?;
+                    }
+                }
+                seen_held.resize(2 * seen.capacity() * size_of::<Id>())?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_element(
+        &mut self,
+        cx: Cx<'_>,
+        meter: &mut Meter<'_>,
+        rows: &Batch,
+        row: usize,
+        terms: &EncodedTerms,
+    ) -> Result<()> {
+        let group = rows.cell(KEY, row) as usize;
+        let id = rows.cell(ELEMENT, row);
+        if id == UNBOUND || matches!(self.values[group], Scalar::Error) {
+            self.values[group] = Scalar::Error;
+            return Ok(());
+        }
+
+        for _ in 0..rows.cell(WEIGHT, row) {
+            let slot = &mut self.accumulators[group];
+            let before = bytes_of(slot.as_deref());
+            let accumulator = slot.get_or_insert_with(|| self.aggregation.accumulator());
+            meter.transient(|meter| accumulate(accumulator, terms.term(id)?, meter)).await?;
+            if accumulator.is_last_extreme() {
+                self.chosen[group] = id;
+            }
+
+            let after = bytes_of(Some(accumulator));
+            if after != before {
+                // The growth must not count twice.
+                meter.release()?;
+                self.accumulator_bytes = self.accumulator_bytes + after - before;
+                self.held.resize(self.accumulator_bytes)?;
+            }
+            if meter.is_pause_due() {
+                cx.work_steps(meter.take_steps()).await;
+            }
+        }
         Ok(())
     }
 
     /// The results of some groups.
     pub async fn finish(&mut self, cx: Cx<'_>, groups: Range<usize>) -> Result<Vec<Id>> {
-        let function = &self.aggregation.function;
-        let mut results = match function {
+        let mut results = match &self.aggregation.function {
             Function::Count => return cx.number(self.counts[groups].iter().map(|count| Scalar::integer(*count).id())),
             Function::Sample => return Ok(self.ids[groups].to_vec()),
-            Function::Other(Aggregate::Min | Aggregate::Max) => {
-                let has_both = |group: &usize| self.accumulators[*group].is_some() && self.ids[*group] != UNBOUND;
-                let (numbers, ids): (Vec<u32>, _) =
-                    groups.clone().filter(has_both).map(|group| (group as u32, self.ids[group])).unzip();
-                self.accumulate(cx, ids, &numbers, &vec![1; numbers.len()]).await?;
-                self.ids[groups.clone()].to_vec()
-            }
+            Function::Other(Aggregate::Min | Aggregate::Max) => vec![UNBOUND; groups.len()],
             Function::Other(_) => cx.number(groups.clone().map(|group| self.inline_result(group)))?,
         };
         for (group, result) in groups.zip(&mut results) {
-            let accumulator = self.accumulators[group].take();
+            let has_result = *result != UNBOUND || self.ids[group] != UNBOUND;
+            if self.accumulators[group].is_some() || !has_result {
+                self.finish_accumulator(cx, group).await?;
+            }
             if matches!(self.values[group], Scalar::Error) {
                 *result = UNBOUND;
-            } else if accumulator.is_some() || *result == UNBOUND {
-                let accumulator = accumulator.unwrap_or_else(|| self.aggregation.accumulator());
-                cx.work_steps(2 * accumulator.heap_bytes()).await;
-                *result = self.term_result(cx, *accumulator, group)?.map_or(Ok(UNBOUND), |term| cx.ids.add(term))?;
+            } else if self.ids[group] != UNBOUND {
+                *result = self.ids[group];
             }
         }
         Ok(results)
+    }
+
+    /// Replaces the accumulator of a group by the id of its result. A group without one gets the result of no rows.
+    async fn finish_accumulator(&mut self, cx: Cx<'_>, group: usize) -> Result<()> {
+        let accumulator = self.accumulators[group].take();
+        self.accumulator_bytes -= bytes_of(accumulator.as_deref());
+        self.held.resize(self.accumulator_bytes)?;
+        if matches!(self.values[group], Scalar::Error) {
+            return Ok(());
+        }
+
+        self.ids[group] = if self.aggregation.function.extreme().is_some() {
+            self.chosen[group]
+        } else {
+            let accumulator = accumulator.unwrap_or_else(|| self.aggregation.accumulator());
+            cx.work_steps(2 * accumulator.heap_bytes()).await;
+            self.term_result(cx, *accumulator, group)?.map_or(Ok(UNBOUND), |term| cx.ids.add(term))?
+        };
+        if self.ids[group] == UNBOUND {
+            self.values[group] = Scalar::Error;
+        }
+        Ok(())
     }
 
     /// The count by which the sum of a group is divided.
@@ -262,9 +401,7 @@ impl<'a> State<'a> {
 
     fn term_result(&self, cx: Cx<'_>, mut accumulator: Accumulator, group: usize) -> Result<Option<Term>> {
         let meter = cx.meter("its groups");
-        if self.aggregation.function.extreme().is_none()
-            && let Some(sum) = self.values[group].to_term()
-        {
+        if let Some(sum) = self.values[group].to_term() {
             accumulate(&mut accumulator, sum, &meter)?;
         }
         let Some(result) = accumulator.finish() else { return Ok(None) };
@@ -282,6 +419,10 @@ impl<'a> State<'a> {
 }
 
 impl Aggregation {
+    fn is_distinct_concat(&self) -> bool {
+        self.distinct.is_some() && matches!(self.function, Function::Other(Aggregate::GroupConcat(_)))
+    }
+
     /// What it aggregates in each row.
     pub async fn ids(&self, cx: Cx<'_>, batch: &Batch) -> Result<Vec<Id>> {
         match self.partial_of(batch) {
@@ -302,6 +443,14 @@ impl Aggregation {
         batch.get(self.partial?)
     }
 
+    /// What its accumulators count as, in the memory of a query.
+    fn accumulated(&self) -> &'static str {
+        match self.function {
+            Function::Other(Aggregate::GroupConcat(_)) => "the texts of GROUP_CONCAT",
+            _ => "its groups",
+        }
+    }
+
     /// That of an average only adds.
     fn accumulator(&self) -> Box<Accumulator> {
         Box::new(match &self.function {
@@ -309,6 +458,16 @@ impl Aggregation {
             _ => Aggregate::Sum.start(),
         })
     }
+}
+
+/// Rows for accumulators.
+fn elements(ids: Vec<Id>, groups: Vec<u32>, weights: Vec<u32>) -> Batch {
+    Batch::of(ids.len()).with(ELEMENT, ids).with(KEY, groups).with(WEIGHT, weights)
+}
+
+/// Zero for a group without one.
+fn bytes_of(accumulator: Option<&Accumulator>) -> usize {
+    accumulator.map_or(0, |accumulator| ACCUMULATOR_BYTES + accumulator.heap_bytes())
 }
 
 fn accumulate(accumulator: &mut Accumulator, term: Term, meter: &Meter<'_>) -> Result<()> {

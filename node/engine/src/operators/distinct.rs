@@ -8,8 +8,8 @@ use crate::batch::{Batch, KEY, Rows};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::UNBOUND;
-use crate::spill::{Overflow, Spilled};
-use crate::table::KeySet;
+use crate::spill::{Overflow, Spilled, in_portions};
+use crate::table::{Inserted, KeySet};
 use async_fn_stream::try_fn_stream;
 use futures::{StreamExt, TryStreamExt};
 
@@ -31,15 +31,16 @@ pub fn distinct<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits, ordered: bool) 
 }
 
 /// The `kept` columns of the first row for each value of `vars`. If [`KEY`] is kept, the rows ascend by it.
-pub fn first_rows<'a>(cx: Cx<'a>, mut input: Rows<'a>, vars: Bits, kept: Bits) -> Rows<'a> {
+pub fn first_rows<'a>(cx: Cx<'a>, input: Rows<'a>, vars: Bits, kept: Bits) -> Rows<'a> {
+    let mut input = in_portions(cx, input, KeySet::ROW_BYTES);
     Box::pin(try_fn_stream(move |out| async move {
         let mut seen = KeySet::new(&vars);
         let mut overflow = Overflow::default();
         let mut held = cx.memory.hold("its distinct rows");
         while let Some(batch) = input.try_next().await? {
             cx.work(batch.len).await;
-            let batch = overflow.divert(cx, batch.keep(&kept), &seen, &vars, seen.bytes())?;
-            let (_, new) = seen.insert(&batch);
+            let bytes = seen.bytes();
+            let (batch, Inserted { firsts: new, .. }) = overflow.insert(cx, batch.keep(&kept), &mut seen, bytes)?;
             held.resize(seen.bytes())?;
             if !new.is_empty() {
                 out.emit(batch.gather(&new)).await;

@@ -51,9 +51,10 @@ impl HashTable {
 
 async fn build(cx: Cx<'_>, key: &TableKey, mut rows: Rows<'_>, is_optional: bool) -> Result<Option<HashTable>> {
     let mut all = Batch::default();
-    let mut held = cx.memory.hold("the rows of a sub-select");
+    let memory = if is_optional { &cx.shortcuts } else { &cx.memory };
+    let mut held = memory.hold("the rows of a sub-select");
     while let Some(batch) = rows.try_next().await? {
-        if is_optional && !cx.memory.can_spare(batch.bytes() + batch.len * Table::ROW_BYTES) {
+        if is_optional && !memory.can_spare(batch.bytes() + batch.len * Table::ROW_BYTES) {
             return Ok(None);
         }
         let batch = batch.keep(&key.vars);

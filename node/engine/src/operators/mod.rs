@@ -5,6 +5,7 @@
 mod adjacency;
 mod aggregate;
 mod construct;
+mod deferred;
 mod distinct;
 mod equi_join;
 mod gather;

@@ -68,7 +68,7 @@ pub fn correlate<'a>(
         }
         let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag).with(UNDECIDED));
         let mut undecided = vec![false; missing];
-        let mut waiting = cx.memory.hold("the rows between its steps");
+        let mut waiting = cx.shortcuts.hold("the rows between its steps");
         if cx.site.lacks_terms() && pattern.steps.iter().any(Step::is_expression) {
             rows = of_decided_keys(rows, tag, &mut undecided, &mut waiting).await?.into_rows(cx);
         }
@@ -105,11 +105,16 @@ pub fn correlate<'a>(
 }
 
 /// In a fragment, a key with an undecided match gets none of its matches. It is marked, and the api node runs the step for its rows.
+/// If the matches are too many to wait in memory, all keys are left to the api node.
 async fn of_decided_keys(mut rows: Rows<'_>, tag: Var, undecided: &mut [bool], held: &mut Held) -> Result<Batch> {
     let mut matches = Batch::default();
     while let Some(batch) = rows.try_next().await? {
         let [decided, others] = batch.by_decision();
         others.column(tag).iter().for_each(|key| undecided[*key as usize] = true);
+        if !held.memory().can_spare(decided.bytes()) {
+            undecided.fill(true);
+            return Ok(Batch::default());
+        }
         matches.append(decided);
         held.resize(matches.bytes())?;
     }

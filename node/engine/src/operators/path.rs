@@ -19,6 +19,7 @@ use crate::provider::RowProvider;
 use crate::table::{KeySet, Table};
 use crate::tuning::{PAIRS, WALKS_GROWTH};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_wire::env::Size;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -233,6 +234,10 @@ impl Walk<'_> {
         Ok(flow)
     }
 
+    fn has_too_many_pairs(&self, cx: Cx<'_>) -> bool {
+        2 * self.bytes > cx.memory.max / SHARED_ONE_IN || cx.sizes().is_reached(Size::PathPairBytes, self.bytes)
+    }
+
     /// Replaces the frontiers by those of the next level.
     async fn advance(&mut self, cx: Cx<'_>) -> Result<ControlFlow<()>> {
         for (state, frontier) in std::mem::take(&mut self.frontiers) {
@@ -270,7 +275,7 @@ impl Walk<'_> {
                 let before = visited.bytes();
                 let new = visited.unseen(nodes);
                 self.bytes += visited.bytes() - before;
-                if self.origins.len > 1 && 2 * self.bytes > cx.memory.max / SHARED_ONE_IN {
+                if self.origins.len > 1 && self.has_too_many_pairs(cx) {
                     return Ok(ControlFlow::Break(()));
                 }
                 self.held.resize(2 * self.bytes)?;

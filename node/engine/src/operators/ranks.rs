@@ -6,7 +6,7 @@ use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::UNBOUND;
 use crate::rewrite::Optimization;
-use crate::table::KeySet;
+use crate::table::{Inserted, KeySet};
 use crate::terms::{Slices, borrow};
 use crate::values::order_keys;
 use beam_functions::append_sort_key;
@@ -27,7 +27,7 @@ pub enum By {
 /// Terms after the first `wanted` ones may all get the highest number.
 pub async fn ranks(cx: Cx<'_>, rows: &Batch, var: Var, by: By, wanted: usize) -> Result<Vec<u32>> {
     let vars = Bits::from_iter([var]);
-    let (numbers, firsts) = KeySet::new(&vars).insert(rows);
+    let Inserted { numbers, firsts } = KeySet::new(&vars).insert(rows);
     let distinct = rows.gather_only(&firsts, &vars);
     let keys = if by != By::TermId && cx.optimizes(Optimization::Kernels) {
         value_keys(cx, &distinct, var).await?

@@ -3,6 +3,7 @@
 //! Rows are sorted key by key. For `ORDER BY ?age ?name LIMIT 3`, the distinct ages are read and ranked; names are read only for the rows
 //! that are tied on their age and within the limit. It holds the ids of all rows, but with a limit it drops the surplus whenever that has
 //! grown large. When it runs short of memory, it writes sorted runs to [files](crate::spill), and merges them.
+//! A merge holds the texts of a few rows of each run, so many runs of long texts are merged in several passes.
 
 use super::ranks::{By, SORTED_TERMS, ranks};
 use crate::Result;
@@ -11,11 +12,11 @@ use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::UNBOUND;
 use crate::plan::Sort;
-use crate::spill::Spilled;
+use crate::spill::{Spilled, in_portions};
 use crate::terms::Slices;
 use async_fn_stream::try_fn_stream;
-
-use futures::TryStreamExt;
+use beam_wire::env::Size;
+use futures::{StreamExt, TryStreamExt};
 use std::ops::Range;
 
 /// What sorting takes for each row, beside its columns and the terms of its keys.
@@ -23,13 +24,16 @@ const ROW_BYTES: usize = 64;
 /// The batches in which a sorted run is written. Merging holds one or two of each run.
 const RUN_BATCHES: usize = 1024;
 /// Shorter runs could not be merged, because that holds several rows of each.
-const RUN_ROWS_MIN: usize = 64;
+const RUN_ROWS_MIN: usize = 8;
+/// A merge has one run for so many rows that can be sorted together.
+const ROWS_PER_MERGED_RUN: usize = 8;
 
 impl Sort {
-    pub fn run<'a>(&'a self, cx: Cx<'a>, mut input: Rows<'a>, vars: Bits) -> Rows<'a> {
+    pub fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, vars: Bits) -> Rows<'a> {
+        let mut input = in_portions(cx, input, ROW_BYTES);
         Box::pin(try_fn_stream(move |out| async move {
             let mut rows = Batch::default();
-            let mut runs = Runs { files: Vec::new(), rows_max: usize::MAX };
+            let mut runs = Runs { files: Vec::new(), rows_max: usize::MAX, sorted_max: 0 };
             let mut held = cx.memory.hold("the rows to sort");
             while let Some(batch) = input.try_next().await? {
                 let batch = batch.keep(&vars);
@@ -54,7 +58,7 @@ impl Sort {
             } else {
                 runs.write(cx, rows)?;
                 held.resize(0)?;
-                self.merge(cx, runs.files)
+                runs.merge(cx, self).await?
             };
             while let Some(batch) = sorted.try_next().await? {
                 out.emit(batch).await;
@@ -85,17 +89,25 @@ impl Sort {
     }
 
     /// The rows within the limit by the first key, in any order, and those between which further keys must decide.
+    /// This only saves work, so all rows stay if their texts do not fit into memory.
     pub async fn first_rows(&self, cx: Cx<'_>, rows: Batch) -> Result<Batch> {
         if rows.len <= self.limit || self.limit == 0 {
             return Ok(rows);
         }
+        match self.first_by_one_key(cx, &rows).await {
+            Err(error) if error == cx.memory.exceeded(SORTED_TERMS) => Ok(rows),
+            first => first,
+        }
+    }
+
+    async fn first_by_one_key(&self, cx: Cx<'_>, rows: &Batch) -> Result<Batch> {
         if self.keys.len() == 1 {
-            return self.sorted(cx, &rows, self.limit).await;
+            return self.sorted(cx, rows, self.limit).await;
         }
         let (var, by) = direction(&self.keys[0]);
-        let ranks = ranks(cx, &rows, var, by, self.limit).await?;
+        let ranks = ranks(cx, rows, var, by, self.limit).await?;
         let last = *ranks.clone().select_nth_unstable(self.limit - 1).1;
-        Ok(rows.filter(|row| ranks[row] <= last))
+        Ok(rows.gather(&rows.rows_where(|row| ranks[row] <= last)))
     }
 
     /// The first rows in order. If their texts are too long for that, they go to the runs, and none is returned.
@@ -166,9 +178,11 @@ struct Runs<'a> {
     files: Vec<Rows<'a>>,
     /// The texts of more rows do not fit into memory. Their size is known only once they are read.
     rows_max: usize,
+    /// The most rows that were sorted together.
+    sorted_max: usize,
 }
 
-impl Runs<'_> {
+impl<'a> Runs<'a> {
     /// Adds rows in any order, as one run or as several.
     async fn add(&mut self, cx: Cx<'_>, sort: &Sort, rows: Batch) -> Result<()> {
         let mut done = 0;
@@ -193,7 +207,10 @@ impl Runs<'_> {
                 self.rows_max = rows.len / 2;
                 Ok(None)
             }
-            sorted => sorted.map(Some),
+            sorted => {
+                self.sorted_max = self.sorted_max.max(rows.len);
+                sorted.map(Some)
+            }
         }
     }
 
@@ -202,6 +219,27 @@ impl Runs<'_> {
         sorted.chunks((sorted.len / RUN_BATCHES).max(4)).try_for_each(|batch| file.write(&batch))?;
         self.files.push(file.read());
         Ok(())
+    }
+
+    /// All rows in order. No merge holds more than half of the rows that are known to fit into memory.
+    async fn merge(mut self, cx: Cx<'a>, sort: &'a Sort) -> Result<Rows<'a>> {
+        let fitting_rows = self.sorted_max.min(self.rows_max);
+        loop {
+            let runs_max = cx.sizes().limit(Size::MergedRuns, self.files.len());
+            let count = runs_max.min((fitting_rows / ROWS_PER_MERGED_RUN).max(2));
+            let head_rows = (fitting_rows / (4 * count)).max(1);
+            let in_heads = |run: Rows<'a>| run.map_ok(move |batch| batch.into_rows_of(head_rows)).try_flatten().boxed();
+            let mut merged = sort.merge(cx, self.files.drain(..count).map(in_heads).collect());
+            if self.files.is_empty() {
+                return Ok(merged);
+            }
+
+            let mut file = Spilled::create(cx)?;
+            while let Some(batch) = merged.try_next().await? {
+                file.write(&batch)?;
+            }
+            self.files.push(file.read());
+        }
     }
 }
 

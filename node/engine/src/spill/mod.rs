@@ -11,4 +11,4 @@ mod rows;
 
 pub use file::{Extent, Scratch, ScratchFile, ScratchSpace};
 pub use records::{Records, SortedRuns};
-pub use rows::{Overflow, Spilled};
+pub use rows::{Overflow, Spilled, in_portions};

@@ -93,7 +93,7 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
 
     /// Adds a run.
     pub fn add(&mut self, mut records: Vec<[u8; BYTES]>) -> Result<()> {
-        records.sort_unstable_by_key(term_of);
+        records.sort_unstable_by_key(|record| as_number(&term_of(record)));
         let Some(last) = records.last().copied() else { return Ok(()) };
         let filter = (self.filter_bytes < self.filter_bytes_max).then(|| bloom::build(records.iter().map(term_of)));
         self.filter_bytes += filter.as_ref().map_or(0, Bytes::len);
@@ -113,7 +113,7 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
         for Run { pages, filter } in &self.runs {
             let may_have = |i: &usize| filter.as_ref().is_none_or(|filter| bloom::may_contain(filter, hashes[*i]));
             let mut wanted = Vec::from_iter((0..terms.len()).filter(may_have).filter(|i| found[*i].is_none()));
-            wanted.sort_unstable_by_key(|i| terms[*i]);
+            wanted.sort_unstable_by_key(|i| as_number(&terms[*i]));
             for i in wanted {
                 let page = self.firsts[pages.clone()].partition_point(|first| *first <= terms[i]).saturating_sub(1);
                 let records = self.records.page(pages.start + page)?;
@@ -122,6 +122,12 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
         }
         Ok(found)
     }
+}
+
+/// A number with the order of a term id, which is compared faster.
+#[inline]
+fn as_number(TermId([first @ .., last]): &TermId) -> (u128, u8) {
+    (u128::from_be_bytes(*first), *last)
 }
 
 fn term_of<const BYTES: usize>(record: &[u8; BYTES]) -> TermId {

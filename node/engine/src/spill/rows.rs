@@ -3,22 +3,33 @@
 use super::{Extent, ScratchFile};
 use crate::Result;
 use crate::batch::{Batch, Rows};
-use crate::bits::Bits;
 use crate::context::Cx;
-use crate::table::KeySet;
+use crate::ids::Id;
+use crate::table::{Inserted, KeySet};
 use beam_segments::numbering::ABSENT;
 use beam_wire::codec;
 use beam_wire::env::Size;
-use futures::stream::{self, StreamExt};
+use futures::stream::{self, StreamExt, TryStreamExt};
 use std::sync::atomic::Ordering::Relaxed;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The files into which the keys that do not fit are divided.
 const PARTITIONS: u64 = 16;
 
+/// Cuts the input of an operator that spills. One more batch then cannot take it past its limit, whatever sizes the
+/// batches have at this site. `row_bytes` is what the operator holds for a row beside its columns.
+pub fn in_portions<'a>(cx: Cx<'a>, input: Rows<'a>, row_bytes: usize) -> Rows<'a> {
+    let portions = move |batch: Batch| {
+        let rows = cx.memory.portion_rows(row_bytes + 2 * batch.columns.len() * size_of::<Id>());
+        batch.into_rows_of(rows)
+    };
+    input.map_ok(portions).try_flatten().boxed()
+}
+
 /// Batches in a file.
 pub struct Spilled {
     file: ScratchFile,
+    rows: usize,
     batches: Vec<Extent>,
 }
 
@@ -29,16 +40,22 @@ impl Spilled {
     }
 
     pub fn create(cx: Cx<'_>) -> Result<Spilled> {
-        Ok(Spilled { file: cx.scratch.as_ref().expect("it is due").create()?, batches: Vec::new() })
+        Ok(Spilled { file: cx.scratch.as_ref().expect("it is due").create()?, rows: 0, batches: Vec::new() })
     }
 
     pub fn write(&mut self, batch: &Batch) -> Result<()> {
         self.batches.push(self.file.append(&codec::encode(batch))?);
+        self.rows += batch.len;
         Ok(())
     }
 
+    /// The number of its rows.
+    pub fn rows(&self) -> usize {
+        self.rows
+    }
+
     pub fn read<'a>(self) -> Rows<'a> {
-        let Spilled { file, batches } = self;
+        let Spilled { file, batches, .. } = self;
         stream::iter(batches.into_iter().map(move |extent| file.decode(extent))).boxed()
     }
 }
@@ -52,34 +69,35 @@ pub struct Overflow {
 }
 
 impl Overflow {
-    /// From now on, it takes the rows of all new keys.
-    pub fn begin(&mut self, cx: Cx<'_>) -> Result<()> {
+    /// Inserts the keys of a batch into a table, unless that is full. Returns the rows whose keys are in the table then.
+    /// `held` is the memory that a full table would free: its own, and that of what belongs to its keys.
+    pub fn insert(&mut self, cx: Cx<'_>, batch: Batch, keys: &mut KeySet, held: usize) -> Result<(Batch, Inserted)> {
         if self.files.is_empty() {
+            let would_outgrow = cx.scratch.is_some() && !cx.memory.can_grow(held, keys.growth(batch.len));
+            if keys.is_empty() || !(would_outgrow || Spilled::is_due(cx, held)) {
+                let inserted = keys.insert(&batch);
+                return Ok((batch, inserted));
+            }
             self.files = (0..PARTITIONS).map(|_| Spilled::create(cx)).collect::<Result<_>>()?;
             self.seed = cx.overflows.fetch_add(1, Relaxed);
         }
-        Ok(())
-    }
 
-    /// Returns the rows that stay in memory.
-    pub fn divert(&mut self, cx: Cx<'_>, batch: Batch, keys: &KeySet, vars: &Bits, held: usize) -> Result<Batch> {
-        if self.files.is_empty() && !Spilled::is_due(cx, held) {
-            return Ok(batch);
-        }
-        self.begin(cx)?;
-
-        let (numbers, mut parts) = (keys.find(&batch), vec![Vec::new(); self.files.len()]);
+        let mut numbers = keys.find(&batch);
+        let mut parts = vec![Vec::new(); self.files.len()];
         for row in batch.rows_where(|row| numbers[row] == ABSENT) {
             let mix = |hash, var| xxh3_64_with_seed(&batch.cell(var, row as usize).to_le_bytes(), hash);
-            parts[(vars.iter().fold(self.seed, mix) % PARTITIONS) as usize].push(row);
+            parts[(keys.vars().iter().fold(self.seed, mix) % PARTITIONS) as usize].push(row);
         }
         for (file, rows) in self.files.iter_mut().zip(parts).filter(|(_, rows)| !rows.is_empty()) {
             file.write(&batch.gather(&rows))?;
         }
-        Ok(batch.filter(|row| numbers[row] != ABSENT))
+
+        let known = batch.filter(|row| numbers[row] != ABSENT);
+        numbers.retain(|number| *number != ABSENT);
+        Ok((known, Inserted { numbers, firsts: Vec::new() }))
     }
 
     pub fn read<'a>(self) -> impl Iterator<Item = Rows<'a>> {
-        self.files.into_iter().filter(|file| !file.batches.is_empty()).map(Spilled::read)
+        self.files.into_iter().filter(|file| file.rows > 0).map(Spilled::read)
     }
 }

@@ -85,7 +85,7 @@ impl State {
     fn begin_round(&mut self, cx: Cx<'_>, graphs: &Graphs, automaton: &mut Automaton) -> bool {
         automaton.advance(self.by_graph.entry(graphs.clone()).or_default());
         let has_many_nodes = cx.sizes().is_exceeded(Size::TraversalNodes, automaton.frontier.len());
-        self.has_ended |= has_many_nodes || self.rounds >= ROUNDS_MAX || !cx.memory.can_spare(ROUND_BYTES);
+        self.has_ended |= has_many_nodes || self.rounds >= ROUNDS_MAX || !cx.shortcuts.can_spare(ROUND_BYTES);
 
         let goes_on = !automaton.frontier.is_empty() && !self.has_ended;
         self.rounds += usize::from(goes_on);

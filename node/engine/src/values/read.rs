@@ -6,7 +6,7 @@ use crate::batch::{Batch, KEY};
 use crate::bits::Bits;
 use crate::context::{Context, lock};
 use crate::ids::{Id, UNBOUND};
-use crate::table::KeySet;
+use crate::table::{Inserted, KeySet};
 use crate::terms::{Slices, borrow};
 use crate::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
 use beam_wire::TermId;
@@ -90,7 +90,7 @@ impl Context<'_> {
         }
         let vars = Bits::from_iter([KEY]);
         let wanted = Batch::of(unknown.len()).with(KEY, unknown.iter().map(|row| ids[*row]).collect());
-        let (numbers, firsts) = KeySet::new(&vars).insert(&wanted);
+        let Inserted { numbers, firsts } = KeySet::new(&vars).insert(&wanted);
         let distinct = wanted.gather(&firsts);
         let mut slices = Slices::new(&distinct, vars);
         let mut parsed = Vec::with_capacity(distinct.len);

@@ -18,7 +18,7 @@ use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
 use futures::future::BoxFuture;
 use quick_cache::sync::Cache;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The hashes of pieces with filters that views have run without harm. Others go to two views at a time.
@@ -53,8 +53,11 @@ impl Fragments for Lookups<'_> {
 
             let has_expression = piece.sparql.contains("FILTER") || piece.sparql.contains(" AS ");
             let filtered = has_expression.then(|| xxh3_64(piece.sparql.as_bytes()));
-            let rows = Rows { source: self, fragment, spool, points, wanted, served, replies_max, filtered };
-            let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await?;
+            let spool_error = OnceLock::new();
+            let rows =
+                Rows { source: self, fragment, spool, spool_error, points, wanted, served, replies_max, filtered };
+            let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await;
+            let answer = answer.map_err(|error| rows.spool_error.get().cloned().unwrap_or(error))?;
             rows.has_done_no_harm();
             self.exposure.inspect(|exposure| exposure.answered());
             Ok(answer.complete.then_some(answer.found))
@@ -144,6 +147,8 @@ struct Rows<'a> {
     source: &'a Lookups<'a>,
     fragment: &'a Fragment,
     spool: &'a Spool,
+    /// Why this node could not keep a reply.
+    spool_error: OnceLock<CallError>,
     /// See [`points_of`].
     points: Vec<Point>,
     replies_max: usize,
@@ -238,8 +243,11 @@ impl Question for Rows<'_> {
             FragmentReply::Rows(chunk) => self.check(&chunk.rows)?,
             FragmentReply::Terms(_) | FragmentReply::LeftOut(_) | FragmentReply::LacksTerm => {}
         }
-        // No other view would do better if this node has no room.
-        let no_room = |error: QueryError| CallError::never(Code::QueryTooLarge, error.to_string());
-        Ok(vec![self.spool.keep(reply).map_err(no_room)?])
+        // A final error blames no view, and asks no other. The caller gets the real one, which it may be able to retry.
+        let give_up = |error: QueryError| {
+            let error = self.spool_error.get_or_init(|| error.into());
+            CallError::never(Code::QueryTooLarge, error.message.clone())
+        };
+        Ok(vec![self.spool.keep(reply).map_err(give_up)?])
     }
 }

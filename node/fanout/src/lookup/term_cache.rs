@@ -5,7 +5,7 @@
 
 use beam_segments::numbering::Numbering;
 use beam_wire::{Term, TermId, codec};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use foldhash::fast::FixedState;
 use std::hash::BuildHasher;
 use std::hint::black_box;
@@ -48,14 +48,16 @@ impl Generation {
         }
     }
 
-    fn insert(&mut self, id: &TermId, term: &[u8]) {
-        let add = |bytes: &mut Vec<u8>, _| {
+    /// Adds entries, each of which is an id and its encoded term.
+    fn insert(&mut self, entries: &[Bytes]) {
+        let id_in = |entry: &Bytes| TermId(*entry.first_chunk().expect("an entry begins with its id"));
+        let mut hashes = Vec::from_iter(entries.iter().map(|entry| hash(&id_in(entry))));
+        let add = |bytes: &mut Vec<u8>, position: usize| {
             let start = bytes.len() as u32;
-            bytes.extend_from_slice(&id.0);
-            bytes.extend_from_slice(term);
+            bytes.extend_from_slice(&entries[position]);
             self.spans.push(start..bytes.len() as u32);
         };
-        self.numbering.insert(&mut [hash(id)], &mut self.bytes, |_, _, _| true, add);
+        self.numbering.insert(&mut hashes, &mut self.bytes, |_, _, _| true, add);
     }
 
     fn size(&self) -> usize {
@@ -97,18 +99,30 @@ impl TermCache {
 
     /// Adds terms that were looked up.
     pub fn keep(&self, terms: &[(TermId, Term)]) {
-        let ([younger, older], mut encoded) =
-            (&mut *self.generations.write().expect("no holder panics"), BytesMut::new());
+        let mut encoded = BytesMut::new();
+        let mut entries = Vec::with_capacity(terms.len());
         for (id, term) in terms {
-            encoded.clear();
+            encoded.extend_from_slice(&id.0);
             codec::append(term, &mut encoded);
-            if encoded.len() > self.generation_bytes / 8 {
-                continue;
-            }
-            if younger.size() + ENTRY_BYTES + size_of::<TermId>() + encoded.len() > self.generation_bytes {
+            let entry = encoded.split().freeze();
+            let is_small = ENTRY_BYTES + entry.len() <= self.generation_bytes / 8;
+            entries.extend(is_small.then_some(entry));
+        }
+
+        let [younger, older] = &mut *self.generations.write().expect("no holder panics");
+        let mut rest = &entries[..];
+        while !rest.is_empty() {
+            let mut size = younger.size();
+            let fits = |entry: &&Bytes| {
+                size += ENTRY_BYTES + entry.len();
+                size <= self.generation_bytes
+            };
+            let fitting;
+            (fitting, rest) = rest.split_at(rest.iter().take_while(fits).count());
+            younger.insert(fitting);
+            if !rest.is_empty() {
                 *older = std::mem::take(younger);
             }
-            younger.insert(id, &encoded);
         }
     }
 }

@@ -26,7 +26,7 @@ pub mod faults;
 mod hashes;
 mod numbers;
 pub mod patterns;
-mod rewrite;
+pub mod rewrite;
 mod terms;
 pub mod texts;
 mod times;

@@ -5,6 +5,7 @@ use super::texts::{like, simple, text};
 use crate::Name::Keyword;
 use crate::budget::{Budget, Context, Error, append, chunks, make_room};
 use crate::function::Function;
+use crate::kernel::KernelKind;
 use crate::values::Cell;
 use foldhash::HashMap;
 use std::collections::hash_map::Entry;
@@ -12,10 +13,10 @@ use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::{canonical_combining_class, decompose_compatible};
 
 pub static FUNCTIONS: &[Function] = &[
-    plain(Keyword("UCASE"), 1..=1, "the text in upper case", upper_case),
-    plain(iri!(fn: "upper-case"), 1..=1, "the text in upper case", upper_case),
-    plain(Keyword("LCASE"), 1..=1, "the text in lower case", lower_case),
-    plain(iri!(fn: "lower-case"), 1..=1, "the text in lower case", lower_case),
+    plain(Keyword("UCASE"), 1..=1, "the text in upper case", upper_case).with_kernel(KernelKind::UpperCase),
+    plain(iri!(fn: "upper-case"), 1..=1, "the text in upper case", upper_case).with_kernel(KernelKind::UpperCase),
+    plain(Keyword("LCASE"), 1..=1, "the text in lower case", lower_case).with_kernel(KernelKind::LowerCase),
+    plain(iri!(fn: "lower-case"), 1..=1, "the text in lower case", lower_case).with_kernel(KernelKind::LowerCase),
     plain(Keyword("ENCODE_FOR_URI"), 1..=1, ENCODE, encode_for_uri),
     plain(iri!(fn: "encode-for-uri"), 1..=1, ENCODE, encode_for_uri),
     plain(iri!(fn: "iri-to-uri"), 1..=1, "the text with the characters that no URI has percent-encoded", |a, cx| {
@@ -33,7 +34,7 @@ const ENCODE: &str = "the text with all but `A-Z a-z 0-9 - _ . ~` percent-encode
 const TRANSLATE: &str = "the text with each character of the second argument replaced by its counterpart in the third";
 
 /// The steps for each byte whose character is looked up in a table.
-const LOOKUP_STEPS: usize = 16;
+pub const LOOKUP_STEPS: usize = 16;
 
 /// The steps for each byte that is normalized.
 const NORMALIZE_STEPS: usize = 64;

@@ -3,7 +3,8 @@
 use super::{casts, plain};
 use crate::Name::Keyword;
 use crate::budget::{Budget, Context, Error, OrTypeError, Stopped, append, chunks, make_room, reserve_term};
-use crate::function::{Function, KernelKind};
+use crate::function::Function;
+use crate::kernel::KernelKind;
 use crate::values::{Cell, Number};
 use memchr::memmem::Finder;
 use oxrdf::{Literal, LiteralRef};
@@ -17,12 +18,12 @@ pub static FUNCTIONS: &[Function] = &[
     plain(iri!(fn: "starts-with"), 2..=2, STARTS, starts_with).with_kernel(KernelKind::StartsWith),
     plain(Keyword("STRENDS"), 2..=2, ENDS, ends_with).with_kernel(KernelKind::EndsWith),
     plain(iri!(fn: "ends-with"), 2..=2, ENDS, ends_with).with_kernel(KernelKind::EndsWith),
-    plain(Keyword("SUBSTR"), 2..=3, SUBSTRING, substring),
-    plain(iri!(fn: "substring"), 2..=3, SUBSTRING, substring),
-    plain(Keyword("STRBEFORE"), 2..=2, BEFORE, before),
-    plain(iri!(fn: "substring-before"), 2..=2, BEFORE, before),
-    plain(Keyword("STRAFTER"), 2..=2, AFTER, after),
-    plain(iri!(fn: "substring-after"), 2..=2, AFTER, after),
+    plain(Keyword("SUBSTR"), 2..=3, SUBSTRING, substring).with_kernel(KernelKind::Substring),
+    plain(iri!(fn: "substring"), 2..=3, SUBSTRING, substring).with_kernel(KernelKind::Substring),
+    plain(Keyword("STRBEFORE"), 2..=2, BEFORE, before).with_kernel(KernelKind::Before),
+    plain(iri!(fn: "substring-before"), 2..=2, BEFORE, before).with_kernel(KernelKind::Before),
+    plain(Keyword("STRAFTER"), 2..=2, AFTER, after).with_kernel(KernelKind::After),
+    plain(iri!(fn: "substring-after"), 2..=2, AFTER, after).with_kernel(KernelKind::After),
     plain(Keyword("CONCAT"), 0..=usize::MAX, "the texts joined, with their language if all have the same", concat),
     plain(iri!(fn: "concat"), 0..=usize::MAX, "the arguments cast to `xsd:string` and joined", concat_values),
     plain(iri!(fn: "compare"), 2..=2, "-1, 0 or 1, by the code points of two texts", |a, _| {

@@ -2,7 +2,7 @@
 
 use super::compare_matchers;
 use crate::tests::{Counter, call, function};
-use crate::{Cell, Error, Unlimited};
+use crate::{Call, Cell, Error, Kernel, Test, Unlimited};
 use oxrdf::{Literal, Term};
 use rand::prelude::*;
 
@@ -208,7 +208,7 @@ fn a_stopped_search_can_be_repeated() {
     let mut stops = 0;
     for steps in (0..10_000).step_by(50) {
         for (text, expected) in [("bababbbé ", true), ("abbbbé abbbéa", false)] {
-            match call.kernel().unwrap().evaluate(text.as_bytes(), &Counter::with_limits(0, steps)) {
+            match test_of(&call).evaluate(text.as_bytes(), &Counter::with_limits(0, steps)) {
                 Err(Error::Stopped) => stops += 1,
                 result => assert_eq!(result.map(Cell::truth), Ok(Some(expected))),
             }
@@ -278,7 +278,7 @@ fn the_regex_crate_agrees() {
         let ours = function("REGEX").prepare(&[None, Some(&constant)], &Counter::new()).unwrap();
         for _ in 0..20 {
             let text = random_text(random);
-            let found = ours.kernel().unwrap().evaluate(text.as_bytes(), &Unlimited).unwrap().truth();
+            let found = test_of(&ours).evaluate(text.as_bytes(), &Unlimited).unwrap().truth();
             assert_eq!(found, Some(theirs.is_match(&text)), "{pattern} in {text:?}");
             if !is_empty {
                 let expected = theirs.replace_all(&text, "<$0,$1,$2,$3>");
@@ -287,4 +287,9 @@ fn the_regex_crate_agrees() {
             }
         }
     }
+}
+
+fn test_of(call: &Call) -> &Test {
+    let Some(Kernel::Test(test)) = call.kernel() else { panic!("a constant pattern has a kernel") };
+    test
 }

@@ -1,7 +1,9 @@
 //! What holds for all arguments, tried with seeded random ones.
 
 use super::{Counter, call, function, term};
-use crate::{Cell, Error, List, Name, Number, Operator, Unlimited, Value, Volatility, all, binary, minus, sort_key};
+use crate::{
+    Cell, Error, Kernel, List, Name, Number, Operator, Unlimited, Value, Volatility, all, binary, minus, sort_key,
+};
 use oxrdf::{Literal, Term};
 use rand::prelude::*;
 use spargebra::algebra::Expression;
@@ -89,20 +91,46 @@ fn kernels_equal_their_plain_forms() {
     let cx = Counter::new();
     let random = &mut StdRng::seed_from_u64(2);
     let mut with_kernels = std::collections::HashSet::new();
-    for function in all().filter(|function| (1..=2).contains(function.arity.start())) {
-        for _ in 0..300 {
-            let arguments: Vec<Term> = (0..*function.arity.start()).map(|_| argument(random)).collect();
+    let texts = ["", "a", "Straße", "ΟΔΟΣ ΟΔΟΣ", "İé😀b", "a text that is longer than a short one, with a b"];
+    let arguments_of = |count: usize, random: &mut StdRng| {
+        let text = |random: &mut StdRng| Term::from(Literal::from(*texts.choose(random).unwrap()));
+        let mut arguments = vec![if random.random() { argument(random) } else { text(random) }];
+        while arguments.len() < count {
+            arguments.push(match random.random_range(0..3) {
+                0 => argument(random),
+                1 => text(random),
+                _ => Literal::from(random.random_range(-3..9)).into(),
+            });
+        }
+        arguments
+    };
+    for function in all() {
+        for count in (1..=3).filter(|count| function.arity.contains(count)).flat_map(|count| [count; 600]) {
+            let arguments = arguments_of(count, random);
             let mut constants: Vec<_> = arguments.iter().map(Some).collect();
             constants[0] = None;
             let Ok(prepared) = function.prepare(&constants, &cx) else { continue };
             let first = cell(&arguments[0]);
             let Some((kernel, text)) = prepared.kernel().zip(first.text()) else { continue };
-            let found = kernel.evaluate(text.value().as_bytes(), &cx).map(Cell::into_term);
-            assert_eq!(found, call(function, &arguments, false, &cx), "{function:?} {arguments:?}");
+
+            let bytes = text.value().as_bytes();
+            let plain = call(function, &arguments, false, &cx);
+            match kernel {
+                Kernel::Test(test) => {
+                    assert_eq!(test.evaluate(bytes, &cx).map(Cell::into_term), plain, "{function:?} {arguments:?}");
+                }
+                Kernel::Rewrite(rewrite) => {
+                    let Ok(Term::Literal(plain)) = plain else { panic!("{function:?} {arguments:?} is {plain:?}") };
+                    for input in [bytes.into(), bytes.to_vec().into()] {
+                        let found = rewrite.evaluate(input, &cx).unwrap().unwrap();
+                        assert_eq!(*found, *plain.value().as_bytes(), "{function:?} {arguments:?}");
+                    }
+                }
+            }
             with_kernels.insert(function.name);
         }
     }
-    assert_eq!(with_kernels.len(), 10, "{with_kernels:?}");
+    assert_eq!(with_kernels.len(), 20, "{with_kernels:?}");
 }
 
 #[test]

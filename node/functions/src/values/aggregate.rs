@@ -29,8 +29,8 @@ impl Aggregate {
         Accumulator(match self {
             Aggregate::Sum => State::Sum(Sum::default()),
             Aggregate::Avg => State::Average(Sum::default()),
-            Aggregate::Min => State::Extreme(Extreme { order: Ordering::Less, best: None }),
-            Aggregate::Max => State::Extreme(Extreme { order: Ordering::Greater, best: None }),
+            Aggregate::Min => State::Extreme(Extreme { order: Ordering::Less, best: None, is_last: false }),
+            Aggregate::Max => State::Extreme(Extreme { order: Ordering::Greater, best: None, is_last: false }),
             Aggregate::GroupConcat(separator) => {
                 State::Concat(Concat { separator: separator.clone(), text: String::new(), is_first: true })
             }
@@ -83,6 +83,11 @@ impl Accumulator {
         }
     }
 
+    /// Whether the element that was added last is the result of MIN or MAX so far.
+    pub fn is_last_extreme(&self) -> bool {
+        matches!(self.0, State::Extreme(Extreme { is_last: true, .. }))
+    }
+
     /// The memory that it holds between calls, besides its own size.
     pub fn heap_bytes(&self) -> usize {
         match &self.0 {
@@ -124,6 +129,8 @@ struct Extreme {
     order: Ordering,
     /// The best element so far, after its sort key.
     best: Option<(Vec<u8>, Term)>,
+    /// The best element is the one that was added last.
+    is_last: bool,
 }
 
 impl Extreme {
@@ -134,7 +141,8 @@ impl Extreme {
         budget.reserve(bytes)?;
         let mut key = Vec::with_capacity(bytes);
         append_sort_key(element.as_ref(), &mut key);
-        if self.best.as_ref().is_none_or(|(best, _)| key.cmp(best) == self.order) {
+        self.is_last = self.best.as_ref().is_none_or(|(best, _)| key.cmp(best) == self.order);
+        if self.is_last {
             self.best = Some((key, element));
         }
         Ok(())

@@ -16,6 +16,7 @@ use async_fn_stream::try_fn_stream;
 use beam_engine::{Facts, Id, Indexed, ListScan, Property};
 use beam_segments::{Adjacency, Order, Table};
 use beam_wire::command::AccessPath;
+use beam_wire::env::Control;
 use beam_wire::{LogIndex, Space, TermId, codec};
 use futures::stream::BoxStream;
 use std::ops::Range;
@@ -59,27 +60,27 @@ struct Changes {
 struct Demand(AtomicUsize);
 
 /// See [`Data::indexed`](beam_engine::Data::indexed).
-pub fn indexed(data: &ViewData, property: Property<'_>, keys: usize) -> Result<Option<Indexed>> {
+pub fn indexed(data: &ViewData, property: Property<'_>, keys: usize, control: &Control) -> Result<Option<Indexed>> {
     let property = Property { object: None, ..property };
     let Some(lists) = Lists::of(data, property)? else { return Ok(None) };
     let cache = data.numbering.layers[0].segment();
     let name =
         xxh3_128(&codec::encode(&(lists.predicate, property.graphs.ids(), property.inverse, property.by_object)));
     if let Some(cached) = cache.derived::<Cached>(name)
-        && let Some(indexed) = lists.corrected(&cached, keys)?
+        && let Some(indexed) = lists.corrected(&cached, keys, control)?
     {
         return Ok(Some(indexed));
     }
 
     let demand = cache.derived::<Demand>(name).unwrap_or_default();
     let all_keys = demand.0.load(Relaxed).saturating_add(keys);
-    let built = lists.build(all_keys, cache.derived_bytes_max())?;
+    let built = lists.build(all_keys, cache.derived_bytes_max(), control)?;
     demand.0.store(if built.is_some() { 0 } else { all_keys }, Relaxed);
     cache.keep_derived(name, demand, size_of::<Demand>());
 
     let Some(cached) = built.map(Arc::new) else { return Ok(None) };
     cache.keep_derived(name, cached.clone(), cached.adjacency.bytes());
-    lists.corrected(&cached, keys)
+    lists.corrected(&cached, keys, control)
 }
 
 /// See [`Data::scan_lists`](beam_engine::Data::scan_lists).
@@ -135,8 +136,8 @@ impl<'a> Lists<'a> {
         Ok(Some(Lists { data, route: Route::of_property(property), predicate, inverse: property.inverse }))
     }
 
-    /// None unless they fit into so many bytes, and are worth making for so many keys.
-    fn build(&self, keys: usize, bytes_max: usize) -> Result<Option<Cached>> {
+    /// None unless they fit into so many bytes, and are worth making for so many keys, or if the query is stopped.
+    fn build(&self, keys: usize, bytes_max: usize, control: &Control) -> Result<Option<Cached>> {
         let ViewData { numbering, snapshot, at, .. } = self.data;
         let by_layer = self.rows_in(0..numbering.layers.len())?;
         let rows: u64 = by_layer.iter().sum();
@@ -149,7 +150,7 @@ impl<'a> Lists<'a> {
 
         let leaves_few = |layers: &usize| by_layer[*layers..].iter().sum::<u64>() <= uncovered_max(rows);
         let layers = (1..=by_layer.len()).find(leaves_few).expect("all layers leave nothing");
-        let [keys, values] = self.read(0..layers)?;
+        let Some([keys, values]) = self.read(0..layers, control)? else { return Ok(None) };
         Ok(Some(Cached {
             adjacency: Arc::new(Adjacency::new(&keys, &values)),
             layers,
@@ -160,7 +161,7 @@ impl<'a> Lists<'a> {
     }
 
     /// The lists with their corrections; none if these are not possible, or do not pay for so many keys.
-    fn corrected(&self, cached: &Cached, keys: usize) -> Result<Option<Indexed>> {
+    fn corrected(&self, cached: &Cached, keys: usize, control: &Control) -> Result<Option<Indexed>> {
         let layers = &self.data.numbering.layers;
         if layers.get(cached.layers - 1).is_none_or(|last| last.lineage != cached.lineage) {
             return Ok(None);
@@ -182,7 +183,7 @@ impl<'a> Lists<'a> {
         let changed = changes.keys.clone();
         drop(changes);
 
-        let [keys, values] = self.read(others)?;
+        let Some([keys, values]) = self.read(others, control)? else { return Ok(None) };
         let Adjacency { keys: ranks, lists } = &*cached.adjacency;
         let numbers = ranks.find(&keys);
         // With merged graphs, a triple may be in both.
@@ -234,14 +235,17 @@ impl<'a> Lists<'a> {
         rows + u64::from(self.data.numbering.ids()) / 256 <= (keys as u64).saturating_mul(ROWS_PER_KEY)
     }
 
-    /// The keys and the values of the triples in some layers.
-    fn read(&self, layers: Range<usize>) -> Result<[Vec<Id>; 2]> {
+    /// The keys and the values of the triples in some layers; none if the query is stopped.
+    fn read(&self, layers: Range<usize>, control: &Control) -> Result<Option<[Vec<Id>; 2]>> {
         let mut reader = Reader::new(self.data, &self.route, layers);
         let mut all = [Vec::new(), Vec::new()];
         while let Some(page) = reader.next_page()? {
+            if control.is_stopped() {
+                return Ok(None);
+            }
             all.iter_mut().zip(self.pairs(page)).for_each(|(all, more)| all.extend(more));
         }
-        Ok(all)
+        Ok(Some(all))
     }
 
     fn pairs(&self, [subjects, _, objects, _]: Facts) -> [Vec<Id>; 2] {

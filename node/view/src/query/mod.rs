@@ -31,6 +31,7 @@ use beam_engine::{
 };
 use beam_engine::{FactPage, IdRange, KeyTerms, ListScan, Property, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
+use beam_wire::env::Control;
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
 use beam_wire::message::search::{Search, SearchReply};
@@ -219,8 +220,8 @@ impl Data for ViewData {
         self.frequent().pairs().iter().copied().filter(is_asked).collect()
     }
 
-    fn indexed(&self, property: Property<'_>, keys: usize) -> Result<Option<Indexed>> {
-        self.checked(indexed::indexed(self, property, keys))
+    fn indexed(&self, property: Property<'_>, keys: usize, control: &Control) -> Result<Option<Indexed>> {
+        self.checked(indexed::indexed(self, property, keys, control))
     }
 
     fn scan_lists<'a>(&'a self, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
