@@ -44,7 +44,7 @@ const AXIOMS: [&str; 14] = [
     ":C% owl:equivalentClass [ owl:onProperty :p% ; owl:someValuesFrom :C% ]",
     ":C% owl:equivalentClass [ owl:onProperty :p% ; owl:hasValue :n% ]",
 ];
-const PATTERNS: [&str; 11] = [
+const PATTERNS: [&str; 13] = [
     "?x a :C%",
     ":n% a ?c",
     "?x :p% ?y",
@@ -56,6 +56,8 @@ const PATTERNS: [&str; 11] = [
     "VALUES (?c ?p) { (:C% :p%) } ?x a ?c OPTIONAL { ?x ?p ?y }",
     "?x :p% [] FILTER NOT EXISTS { ?x a :C% }",
     "SELECT (COUNT(*) AS ?n) { [] a :C% }",
+    "SELECT ?x (COUNT(*) AS ?n) { ?x :p% ?y } GROUP BY ?x",
+    "SELECT DISTINCT ?y { ?x :p% ?y . ?y a :C% }",
 ];
 /// So many of the first patterns lose no row when facts are added.
 const MONOTONIC_PATTERNS: usize = 8;

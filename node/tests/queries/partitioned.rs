@@ -1,10 +1,11 @@
 //! Work that finishes in the views has the results of the oracle, and sends little.
 
 use crate::cluster::Cluster;
+use beam_client::Position;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::{difference, iri};
 use beam_wire::env::{Size, Sizes};
-use oxrdf::{Dataset, GraphName, Literal, Quad, Term};
+use oxrdf::{Dataset, GraphName, Literal, Quad, Term, Triple};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
@@ -35,6 +36,11 @@ pub fn network(seed: u64, nodes: usize, skew: f64) -> Dataset {
 
 /// A query whose patterns are mostly around `?c`.
 pub fn generated(chance: &mut StdRng) -> String {
+    generated_within("BODY", chance)
+}
+
+/// The same, with its patterns in place of `BODY` in a frame.
+fn generated_within(frame: &str, chance: &mut StdRng) -> String {
     let firsts = [
         "?c :p ?a",
         "?a :p ?c",
@@ -83,12 +89,13 @@ pub fn generated(chance: &mut StdRng) -> String {
         "SELECT ?x (COUNT(*) AS ?y) { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } GROUP BY ?x",
         "SELECT ?x (COUNT(*) AS ?y) { BODY BIND(CONCAT('a computed text, \\'', SUBSTR(STR(?c), 1, 21)) AS ?x) } GROUP BY ?x",
         "SELECT ?c (STRLEN(GROUP_CONCAT(STR(?c); SEPARATOR='\\n')) AS ?x) (MIN(STR(?a)) AS ?y) { BODY } GROUP BY ?c",
+        "SELECT ?k (STRLEN(GROUP_CONCAT(DISTINCT STR(?a))) AS ?x) { BODY } GROUP BY ?k",
         "SELECT * { ?e :q ?c { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } }",
         "SELECT * { BODY . ?e :q ?a . ?e :n ?x }",
     ];
     let body = [&firsts[..], &parts, &parts].map(|choices| *choices.choose(chance).unwrap());
     let body = Vec::from_iter(body.into_iter().filter(|part| !part.is_empty())).join(" . ");
-    forms.choose(chance).unwrap().replace("BODY", &body)
+    forms.choose(chance).unwrap().replace("BODY", &frame.replace("BODY", &body))
 }
 
 #[test]
@@ -112,6 +119,38 @@ fn queries_around_a_centre_give_the_results_of_the_oracle_also_with_frequent_obj
         assert!(plans.contains("in each partition") && plans.contains("by object"), "{plans}");
         assert_eq!(cluster.sizes.never_reached().contains(&Size::FrequentFacts), skew == 0.0);
     }
+}
+
+#[test]
+fn views_also_finish_queries_in_named_graphs_and_at_exact_versions() {
+    let mut chance = StdRng::seed_from_u64(1);
+    let mut cluster = Cluster::start(3);
+    let mut facts = network(1, 30, 0.3);
+    for (seed, graph) in [(2, "g"), (3, "h")] {
+        facts.extend(network(seed, 20, 0.3).iter().map(|quad| Triple::from(quad.into_owned()).in_graph(iri(graph))));
+    }
+    cluster.replace(&facts);
+    let exact = cluster.version();
+
+    for (position, outer, frame) in [
+        (Position::Latest, "QUERY", "GRAPH ?g { BODY }"),
+        (Position::Latest, "QUERY", "GRAPH :h { BODY } ?c :n ?m"),
+        (Position::Latest, "SELECT * { GRAPH :g { QUERY } }", "BODY"),
+        (exact, "QUERY", "BODY"),
+    ] {
+        cluster.position = position;
+        let mut is_sent = false;
+        for _ in 0..30 {
+            let query = outer.replace("QUERY", &generated_within(frame, &mut chance));
+            assert_eq!(difference(&query, &facts, &cluster), None);
+            is_sent = is_sent || is_finished_in_views(&cluster, &query);
+        }
+        assert!(is_sent, "{frame} in {outer} at {position:?}");
+    }
+}
+
+fn is_finished_in_views(cluster: &Cluster, query: &str) -> bool {
+    cluster.analyze(query).iter().any(|operator| operator.label.contains("in each partition"))
 }
 
 #[test]

@@ -4,7 +4,8 @@ use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Scope, Statement};
 use beam_disk::sim::Loss;
 use beam_tests::{SimCluster, with_large_stack};
-use beam_wire::env::sim::SimWorld;
+use beam_wire::env::Sizes;
+use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::message::query::{ApiQueries, QueryRecord};
 use beam_wire::quic::{CallOptions, Lane};
 use beam_wire::topology::Topology;
@@ -37,6 +38,48 @@ fn a_traversal_takes_fewer_round_trips_than_it_has_steps_and_survives_its_views(
 #[test]
 fn the_memory_limit_of_a_query_binds_its_filters_in_the_views() {
     with_large_stack(|| SimWorld::run(4, filter_in_a_piece));
+}
+
+#[test]
+fn groups_that_views_finish_survive_the_loss_of_a_view_at_any_time() {
+    with_large_stack(|| SimWorld::run(5, |world| groups_in_views(world.with_sizes(Sizes::tiny()))));
+}
+
+async fn groups_in_views(world: SimWorld) -> Result<()> {
+    let change = |topology: &mut Topology| {
+        topology.verdicts.slots_log2 = 12;
+        topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+    };
+    let mut cluster = SimCluster::start(world, 0.0, change).await?;
+    let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
+    cluster.clients(PATIENCE).await?;
+    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
+    let facts: String = (0..300).map(|i| format!("<urn:{i}> <urn:knows> <urn:{}> . ", i / 3)).collect();
+    client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
+    env.sleep(Duration::from_secs(2)).await;
+
+    let query = "SELECT ?c (COUNT(DISTINCT ?a) AS ?n) { ?a <urn:knows> ?c . ?c <urn:knows> ?b } GROUP BY ?c";
+    let plan = client.explain(query, Position::Recent).await?.operators;
+    ensure!(plan.iter().any(|step| step.label.contains("in each partition")), "{plan:?}");
+    let expected: HashSet<_> = client.query_all(query, Position::Recent).await?.rows.into_iter().collect();
+    ensure!(expected.len() == 100);
+
+    let (api, view) = (Name::new("api-va")?, Name::new("view-va-1a")?);
+    let address = |name| cluster.topology.node(name).map(|node| node.address).context("a node");
+    cluster.world.net().set_link(address(&api)?, address(&view)?, Link::of(Duration::from_millis(5)));
+    for delay in [0, 3, 8, 12, 20, 40] {
+        let losing = async {
+            env.sleep(Duration::from_millis(delay)).await;
+            cluster.kill_node(&view, Loss::Nothing).await;
+        };
+        let (result, ()) = futures::join!(client.query_all(query, Position::Recent), losing);
+        let rows = result?.rows;
+        ensure!(rows.len() == 100 && HashSet::from_iter(rows) == expected, "with a loss after {delay} ms");
+
+        cluster.start_node(&view).await?;
+        env.sleep(Duration::from_secs(30)).await;
+    }
+    Ok(())
 }
 
 async fn filter_in_a_piece(world: SimWorld) -> Result<()> {

@@ -56,6 +56,20 @@ impl<'a> Compiler<'a> {
         Ok(())
     }
 
+    /// Whether inference adds nothing to some patterns, so that a view can match them without the schema.
+    pub(super) fn are_stated(&self, triples: &[&TriplePattern]) -> Result<bool> {
+        let Some(schema) = &self.cx.schema else { return Ok(true) };
+        for triple in triples {
+            let reserved = self.meter.reserved();
+            let is_inferred = Expander::new(schema, self.meter, 0).triple(triple)?.is_some();
+            self.meter.set_reserved(reserved);
+            if is_inferred || member_anyway(schema, triple, triples).is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
     pub(super) fn inferred_path(&mut self, ends: [&TermPattern; 2], path: &Path) -> Result<Block> {
         let expanded = self.schema()?.map(|schema| Expander::new(schema, self.meter, 0).path(path)).transpose()?;
         self.path(ends, expanded.as_ref().unwrap_or(path))

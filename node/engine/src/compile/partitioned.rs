@@ -33,12 +33,22 @@ impl Compiler<'_> {
         let Some(survey) = self.survey(pattern).filter(|survey| survey.has_groups || survey.has_distinct) else {
             return Ok(None);
         };
+        // Views would not add floating-point numbers in one order, nor pick the same samples.
+        if self.cx.options.repeatable && survey.depends_on_order {
+            return Ok(None);
+        }
         if let Some(centre) = survey.candidates().find(|centre| is_partitioned(pattern, centre)) {
+            if !self.are_stated(&survey.triples)? {
+                return Ok(None);
+            }
             return self.sent(pattern, centre, survey.has_groups).map(Some);
         }
 
         let Pattern::Group(input, keys, aggregates) = pattern else { return Ok(None) };
         let Some(centre) = centre_of_levels(input, aggregates) else { return Ok(None) };
+        if !self.are_stated(&survey.triples)? {
+            return Ok(None);
+        }
         let Levels { lower, has_rows, upper, averages } = Levels::of(input, keys, aggregates);
         let lower = if keys.is_empty() { lower.filtered(vec![has_rows]) } else { lower };
         let mut block = self.sending(Sending::NextGroup(centre.clone()), |this| this.group(&lower, keys, &upper))?;
@@ -53,10 +63,9 @@ impl Compiler<'_> {
         let cx = self.cx;
         let can_send =
             cx.site.combines_patterns() && cx.sends_centres() && matches!(self.sending, Sending::IfPartitioned);
-        // Views would neither infer, nor add floating-point numbers in one order.
-        let is_plain = cx.schema.is_none() && !cx.options.repeatable;
-        let stands_alone = self.graph.is_none() && self.preamble.is_none() && self.outer.maybe.is_empty();
-        if can_send && is_plain && stands_alone { Survey::of(pattern) } else { None }
+        let has_fixed_graphs = self.graph.and_then(Slot::var).is_none();
+        let stands_alone = has_fixed_graphs && self.preamble.is_none() && self.outer.maybe.is_empty();
+        if can_send && stands_alone { Survey::of(pattern) } else { None }
     }
 
     pub(super) fn sending<T>(&mut self, sending: Sending, compile: impl FnOnce(&mut Self) -> T) -> T {
@@ -81,6 +90,7 @@ impl Compiler<'_> {
         self.meter.take(sparql.len())?;
         let select = Partitioned {
             sparql,
+            default_graphs: self.current_graphs()?,
             columns: selected.iter().map(|variable| self.var(variable)).collect(),
             centre: centre_var,
             centre_number,

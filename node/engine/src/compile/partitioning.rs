@@ -2,12 +2,16 @@
 //!
 //! Rows are *partitioned by* a variable if all of them bind it, and those with one value depend only on the facts that
 //! have this value as their subject or object. Joins, OPTIONAL, MINUS and EXISTS keep that property if both sides have
-//! it. Projections, groups and DISTINCT keep it if they keep the variable.
+//! it. Projections, groups and DISTINCT keep it if they keep the variable. GRAPH keeps it unless the list of all graphs
+//! matters, which no partition has.
 
 use crate::search::TEXT_QUERY;
 use beam_functions::Volatility;
 use beam_sparql::Child;
-use beam_sparql::algebra::{Aggregate, AggregateFunction, Element, Expression, Pattern, TermPattern, TriplePattern};
+use beam_sparql::algebra::{
+    Aggregate, AggregateFunction, Element, Expression, Name, Pattern, TermPattern, TriplePattern,
+};
+use beam_wire::settings::{DEFAULT_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
 use oxrdf::{Literal, Variable};
 
 /// Each view parses and plans the text for each request, so it has at most so many parts and bytes of terms.
@@ -17,8 +21,11 @@ const BYTES_MAX: usize = 16 << 10;
 /// What a pattern consists of.
 #[derive(Default)]
 pub struct Survey<'p> {
-    first_triple: Option<&'p TriplePattern>,
+    pub triples: Vec<&'p TriplePattern>,
+    has_graph: bool,
     pub has_groups: bool,
+    /// It has another aggregate than COUNT, whose result may depend on the order of its rows.
+    pub depends_on_order: bool,
     pub has_distinct: bool,
     pub has_order: bool,
     /// The pattern has BIND or UNION, so a star's fragment may not be able to aggregate its rows.
@@ -55,16 +62,21 @@ impl<'p> Survey<'p> {
     fn note(&mut self, pattern: &'p Pattern) {
         match pattern {
             Pattern::Triples(triples) => {
-                self.first_triple = self.first_triple.or(triples.first());
+                self.triples.extend(triples.iter().take(PARTS_MAX));
                 self.bytes += triples.iter().map(TriplePattern::bytes).sum::<usize>();
             }
             Pattern::Group(_, _, aggregates) => {
                 self.has_groups = true;
                 for (_, aggregate) in aggregates {
+                    self.depends_on_order |= aggregate.function != AggregateFunction::Count;
                     if let AggregateFunction::GroupConcat(separator) = &aggregate.function {
                         self.bytes += separator.len();
                     }
                 }
+            }
+            Pattern::Graph(name, _) => {
+                self.has_graph = true;
+                self.bytes += name.as_str().len();
             }
             Pattern::Distinct(_) | Pattern::Reduced(_) => self.has_distinct = true,
             Pattern::OrderBy(..) => self.has_order = true,
@@ -79,7 +91,7 @@ impl<'p> Survey<'p> {
 
     /// The variables that could be its centre, the better one first.
     pub fn candidates(&self) -> impl Iterator<Item = &'p Variable> + use<'p> {
-        let ends = self.first_triple.into_iter().flat_map(|triple| [&triple.subject, &triple.object]);
+        let ends = self.triples.first().copied().into_iter().flat_map(|triple| [&triple.subject, &triple.object]);
         ends.filter_map(|end| if let TermPattern::Variable(variable) = end { Some(variable) } else { None })
     }
 }
@@ -100,13 +112,27 @@ pub fn is_partitioned(pattern: &Pattern, centre: &Variable) -> bool {
         Pattern::Group(inner, keys, aggregates) => {
             keys.contains(centre) && holds(inner) && aggregates.iter().all(|(_, aggregate)| can_aggregate(aggregate))
         }
-        Pattern::Path(_)
-        | Pattern::Values(_)
-        | Pattern::Graph(..)
-        | Pattern::Service(..)
-        | Pattern::OrderBy(..)
-        | Pattern::Slice(..) => false,
+        Pattern::Graph(name, inner) => holds(inner) && is_found_by_facts(name, inner),
+        Pattern::Path(_) | Pattern::Values(_) | Pattern::Service(..) | Pattern::OrderBy(..) | Pattern::Slice(..) => {
+            false
+        }
     }
+}
+
+/// Whether the facts that match a partitioned pattern are enough to evaluate it inside of GRAPH.
+fn is_found_by_facts(name: &Name, inner: &Pattern) -> bool {
+    let is_flat = Survey::of(inner).is_some_and(|survey| !survey.has_graph);
+    let is_plain_name = match name {
+        // A fragment does not know which graphs the reserved names stand for in its query.
+        Name::Iri(iri) => ![DEFAULT_GRAPH, UNION_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str()),
+        // `rewrite::graph::scope` puts the variable into each sub-select, and a view would rewrite that a second time.
+        Name::Variable(graph) => {
+            let mut is_new = true;
+            inner.variables(&mut |other| is_new &= other != graph);
+            is_new
+        }
+    };
+    is_plain_name && is_flat
 }
 
 fn is_around(TriplePattern { subject, predicate, object }: &TriplePattern, centre: &Variable) -> bool {
@@ -188,17 +214,21 @@ pub fn text_of(pattern: &Pattern) -> String {
             let keys = list(keys);
             format!("SELECT {keys} {} {} {group_by} {keys}", joined(results, " "), text_of(inner))
         }
+        Pattern::Graph(name, inner) => format!("GRAPH {} {}", term_text(&name.clone().into()), text_of(inner)),
         _ => unreachable!("no other pattern is partitioned"),
     };
     format!("{{ {content} }}")
 }
 
-fn triple_text(triple: &TriplePattern) -> String {
-    let term = |term: &TermPattern| match term {
+fn triple_text(TriplePattern { subject, predicate, object }: &TriplePattern) -> String {
+    format!("{} {} {}", term_text(subject), term_text(&predicate.clone().into()), term_text(object))
+}
+
+fn term_text(term: &TermPattern) -> String {
+    match term {
         TermPattern::Variable(variable) => variable.to_string(),
         constant => constant.ground().expect("it is an IRI or a literal").to_string(),
-    };
-    format!("{} {} {}", term(&triple.subject), term(&triple.predicate.clone().into()), term(&triple.object))
+    }
 }
 
 fn element_text(element: &Element) -> String {

@@ -2,7 +2,7 @@
 //!
 //! An *arm* is a pattern whose subject is the centre, or an *incoming* one whose object is. An arm that multiplies the
 //! rows waits while a step outside the star may still drop them. An incoming pattern whose subject has further patterns
-//! is left to the star of those.
+//! is left to the star of those. So is one whose subject has incoming facts that are only counted.
 
 use super::sparql::{Nested, STEPS_MAX};
 use super::star::{OBJECT, SUBJECT, Star, has_many_objects, mentioned_by, pays_scan_by_object};
@@ -69,15 +69,26 @@ impl<'p, 'a> Builder<'p, 'a> {
     fn can_be_incoming(&self, triple: &Triple, position: usize) -> bool {
         let Place { join, pending, bound, .. } = self.place;
         let [Slot::Var(subject), _, Slot::Var(object)] = triple.slots else { return false };
-        let continues_from_subject = |step: &Step| match step.triple() {
-            Some(other) => other.slots[SUBJECT] == Slot::Var(subject),
-            None => step.mentions.contains(subject) && !step.is_expression(),
+        let continues_from_subject = |i: usize| match join.steps[i].triple() {
+            Some(other) => other.slots[SUBJECT] == Slot::Var(subject) || self.only_counts_facts_of(subject, i),
+            None => join.steps[i].mentions.contains(subject) && !join.steps[i].is_expression(),
         };
         self.cx.sends_centres()
             && subject != object
             && !bound.contains(subject)
             && has_many_objects(self.cx, triple.number)
-            && !pending.without(position).iter().any(|i| continues_from_subject(&join.steps[i]))
+            && !pending.without(position).iter().any(continues_from_subject)
+    }
+
+    /// Whether the pattern at a position has a variable as its object, and a subject that nothing else needs.
+    fn only_counts_facts_of(&self, object: Var, position: usize) -> bool {
+        let Place { join, pending, bound, needed, .. } = self.place;
+        let Some(triple) = join.steps[position].triple() else { return false };
+        let used = || &(needed | bound) | &join.mentioned_by(&pending.without(position));
+        triple.slots[OBJECT] == Slot::Var(object)
+            && needed.contains(WEIGHT)
+            && has_many_objects(self.cx, triple.number)
+            && triple.slots[SUBJECT].var().is_some_and(|subject| !used().contains(subject))
     }
 
     /// The text has the steps in the order of their kinds. A step that must follow one of a later kind is not ready, and stays out.

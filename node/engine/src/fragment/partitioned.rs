@@ -15,6 +15,7 @@ use crate::batch::{Batch, Rows, Var, WEIGHT, coalesce};
 use crate::bits::Bits;
 use crate::compile::Compiled;
 use crate::context::{Cx, lock};
+use crate::dataset::Graphs;
 use crate::ids::UNBOUND;
 use crate::plan::{Modifier, Node, Sort};
 use crate::source::{Centres, Fragment};
@@ -40,6 +41,8 @@ pub struct Partitioned {
     /// The query that each view runs. Its variables `?v0`, `?v1` and so on stand for `columns`, in that order.
     pub sparql: String,
     pub columns: Vec<Var>,
+    /// The graphs of its patterns outside of GRAPH.
+    pub default_graphs: Graphs,
     pub centre: Var,
     /// The number of the centre in the text.
     pub centre_number: usize,
@@ -123,8 +126,8 @@ impl Partitioned {
     fn fragment(&self, cx: Cx<'_>) -> Fragment {
         let piece = Piece {
             sparql: [&self.sparql, &self.top, fragment_suffix(cx)].concat(),
-            default_graphs: cx.dataset.default.ids(),
-            named_graphs: Some(Vec::new()),
+            default_graphs: self.default_graphs.ids(),
+            named_graphs: Some(cx.dataset.named.ids()),
             share: [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],
             given: Vec::new(),
             numbers: vec![0],
