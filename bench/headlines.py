@@ -175,7 +175,7 @@ def scale(part: Part) -> Iterator[str]:
 
 def strained(part: Part) -> Iterator[str]:
     document = part.measure("query", part.facts(), part.queries(), "--partitions", "1", "--strained")
-    yield from rows_named("geometric mean", document)
+    yield from rows_named("geometric mean|were reached", document)
 
 
 def small(part: Part) -> Iterator[str]:

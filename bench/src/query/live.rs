@@ -68,10 +68,12 @@ impl SmallWrites {
     }
 
     /// Makes 100 writes a second for as long as `goes_on` accepts their number. Afterwards all facts are there.
-    pub async fn run_while(&self, beam: &Beam, goes_on: impl Fn(usize) -> bool) -> Result<()> {
+    /// Returns the writes of a second that it has reached.
+    pub async fn run_while(&self, beam: &Beam, goes_on: impl Fn(usize) -> bool) -> Result<f64> {
         let env = beam.client.env();
         let began = env.now();
-        for writes in (0..).step_by(2).take_while(|writes| goes_on(*writes)) {
+        let mut writes = 0;
+        while goes_on(writes) {
             let position = self.next.replace((self.next.get() + 1) % self.facts.len());
             let Quad { fact, graph } = &self.facts[position];
 
@@ -84,7 +86,11 @@ impl SmallWrites {
             let mut insertion = beam.client.bulk().await?;
             insertion.insert(fact.clone(), graph.clone()).await?;
             insertion.commit().await?;
+            writes += 2;
         }
-        beam.applied().await
+
+        let rate = writes as f64 / (env.now() - began).as_secs_f64();
+        beam.applied().await?;
+        Ok(rate)
     }
 }

@@ -26,13 +26,15 @@ pub async fn compare(args: &Args, dataset: &Dataset, queries: &[Query], figures:
         let is_timing = Cell::new(true);
         let writes = SmallWrites::of(file)?;
         let timing = time_all(&ways, queries).inspect(|_| is_timing.set(false));
-        let (times, ()) = try_join(timing, writes.run_while(&written, |_| is_timing.get())).await?;
+        let (times, rate) = try_join(timing, writes.run_while(&written, |_| is_timing.get())).await?;
 
         let expected = ask_all(&ways[0], queries).await?;
         for (way, case) in ways[1..].iter().zip(CASES) {
             ensure!(ask_all(way, queries).await?.contents == expected.contents, "{case} change a result");
         }
-        add_figures(&format!("{:.1} M in {partitions}", dataset.facts as f64 / 1e6), queries, &times, figures);
+        let size = format!("{:.1} M in {partitions}", dataset.facts as f64 / 1e6);
+        add_figures(&size, queries, &times, figures);
+        figures.add(format!("{size}: small writes that were reached"), rate, "a second");
     }
     Ok(())
 }
