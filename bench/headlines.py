@@ -74,8 +74,9 @@ def rows_named(pattern: str, document: Json) -> Iterator[str]:
     """Returns the figures whose names match. A figure that is reported once for each peer gets one row."""
     figures: dict[tuple[str, float, str], dict[str, float | None]] = {}
     for figure in document["figures"]:
-        if re.search(pattern, figure["name"]):
-            others = figures.setdefault((figure["name"], figure["value"], figure["unit"]), {})
+        name = ", ".join(filter(None, [figure.get("row"), figure["name"]]))
+        if re.search(pattern, name):
+            others = figures.setdefault((name, figure["value"], figure["unit"]), {})
             others |= {other["name"]: other["value"] for other in (figure["floor"], figure["peer"]) if other}
 
     for (name, value, unit), others in figures.items():
