@@ -18,6 +18,8 @@ const NETWORK_STEPS: usize = 3 * PAUSE_STEPS;
 
 /// Memory is taken from the query in portions, because that changes a counter which all queries share.
 const PORTION_BYTES: usize = 4096;
+/// Eight cores may each have two tables, which count twice while they grow. Together they take a quarter of the memory.
+const SHORTCUT_ONE_IN: usize = 128;
 
 /// Counts the memory and the time of some work against the limits of its query.
 pub struct Meter<'a> {
@@ -189,5 +191,9 @@ impl Budget for Meter<'_> {
     #[inline]
     fn work(&self, steps: usize) -> Result<(), Stopped> {
         self.spend(steps).map_err(|error| self.refuse(error))
+    }
+
+    fn shortcut_bytes(&self) -> usize {
+        self.held.borrow().memory().max / SHORTCUT_ONE_IN
     }
 }

@@ -22,6 +22,11 @@ pub trait Budget {
     /// Called before that much work is done; a step is about a nanosecond. Long loops call it every few milliseconds. A call that it
     /// stops leaves nothing behind, and can be repeated.
     fn work(&self, steps: usize) -> Result<(), Stopped>;
+
+    /// The size of a table that only saves time. Several threads may each have a few of them.
+    fn shortcut_bytes(&self) -> usize {
+        usize::MAX
+    }
 }
 
 /// A [`Budget`] has refused, and knows why.

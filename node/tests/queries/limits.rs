@@ -8,7 +8,7 @@ const NODES: usize = 9_000;
 /// Less than the term ids of the nodes take in a hash table.
 const MEMORY_BYTES: u64 = 512 << 10;
 
-const QUERIES: [&str; 18] = [
+const QUERIES: [&str; 19] = [
     "SELECT ?o (MIN(?text) AS ?first) (MAX(?text) AS ?last) { ?s :p ?o ; :text ?text } GROUP BY ?o ORDER BY ?o",
     "SELECT ?k (STRLEN(GROUP_CONCAT(?text)) AS ?n) { ?s :text ?text } GROUP BY (SUBSTR(MD5(?text), 1, 2) AS ?k) ORDER BY ?k",
     "SELECT (COUNT(*) AS ?n) { ?a :next+ ?b }",
@@ -26,6 +26,7 @@ const QUERIES: [&str; 18] = [
     "SELECT (COUNT(?text) AS ?n) { ?a :p ?b OPTIONAL { ?c :p ?b ; :text ?text FILTER(CONTAINS(?text, '7')) } }",
     "SELECT ?k (MIN(CONCAT(?text, STR(?s))) AS ?first) { ?s :text ?text } GROUP BY (SUBSTR(MD5(?text), 1, 3) AS ?k) ORDER BY ?k",
     "SELECT (COUNT(*) AS ?n) { ?a :p ?b FILTER(STRENDS(STR(?a), '1') || STRENDS(STR(?b), '2')) }",
+    "SELECT (REPLACE(REPLACE(?text, 'long', ?text), '^(.)(.|x)*(.)$', '$1$3') AS ?ends) { :n17 :text ?text }",
     "SELECT ?k (STRLEN(GROUP_CONCAT(DISTINCT ?item)) AS ?n) { VALUES ?m { 1 2 3 4 5 6 7 8 } :catalogue :item ?item ; :edition ?e
         BIND(CONCAT(STR(?m), SUBSTR(STR(?item), 4, 1)) AS ?k) } GROUP BY ?k ORDER BY ?k",
 ];

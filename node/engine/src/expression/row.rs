@@ -34,6 +34,10 @@ impl Budget for Evaluation<'_> {
     fn work(&self, steps: usize) -> std::result::Result<(), Stopped> {
         self.meter.work(steps)
     }
+
+    fn shortcut_bytes(&self) -> usize {
+        self.meter.shortcut_bytes()
+    }
 }
 
 impl beam_functions::Context for Evaluation<'_> {

@@ -2,7 +2,7 @@
 //!
 //! It remembers at which positions it has taken each fork. A way that has failed once would fail again, so it is not tried twice, and
 //! `(a*)*b` takes linear time (Cox, "Regular Expression Matching in the Wild", bit state). That takes a bit for each fork and position,
-//! so the matcher gives up when an attempt reaches too far into the text.
+//! so the matcher gives up when an attempt reaches too far into the text. With little memory it does so earlier.
 //!
 //! With back-references, the result of a way also depends on the groups, and nothing can be remembered. The time can then be
 //! exponential, so the number of instructions is limited.
@@ -39,6 +39,8 @@ pub struct Backtracker {
     visited: SmallVec<[u64; 8]>,
     base: usize,
     instructions_left: usize,
+    stack_max: usize,
+    visited_bits_max: usize,
 }
 
 /// What to do when a way has failed.
@@ -49,9 +51,16 @@ enum Undo {
 }
 
 impl Backtracker {
-    pub fn new(text_bytes: usize) -> Self {
-        let instructions_left = INSTRUCTIONS_BASE + text_bytes * INSTRUCTIONS_PER_BYTE;
-        Self { stack: SmallVec::new(), visited: SmallVec::new(), base: 0, instructions_left }
+    /// Without back-references, its stack and its table each stay within `bytes_max`.
+    pub fn new(text_bytes: usize, bytes_max: usize) -> Self {
+        Self {
+            stack: SmallVec::new(),
+            visited: SmallVec::new(),
+            base: 0,
+            instructions_left: INSTRUCTIONS_BASE + text_bytes * INSTRUCTIONS_PER_BYTE,
+            stack_max: STACK_MAX.min(bytes_max / size_of::<Undo>()),
+            visited_bits_max: VISITED_BITS_MAX.min(bytes_max.saturating_mul(8)),
+        }
     }
 
     /// Finds the first match at `from` or later, and leaves its groups in `slots`.
@@ -71,7 +80,7 @@ impl Backtracker {
         while let Some(start) = program.next_start(text, from, meter)? {
             // The table moves on when it holds nothing of use, or when half of it is behind. So no position is tried more than twice.
             let behind = (start - self.base) * program.forks;
-            if behind >= self.visited.len() * 64 || behind > VISITED_BITS_MAX / 2 {
+            if behind >= self.visited.len() * 64 || behind > self.visited_bits_max / 2 {
                 self.visited.clear();
                 self.base = start;
             }
@@ -98,7 +107,7 @@ impl Backtracker {
             meter.work(INSTRUCTION_STEPS)?;
             if program.has_back_references {
                 self.count(1)?;
-            } else if self.stack.len() >= STACK_MAX {
+            } else if self.stack.len() >= self.stack_max {
                 return Ok(Outcome::TooLong { start });
             }
             let instruction = program.instructions[address as usize];
@@ -127,7 +136,7 @@ impl Backtracker {
                 }
                 Instruction::Fork { to, jumps_first, number } => {
                     let bit = (at - self.base) * program.forks + number as usize;
-                    if bit >= VISITED_BITS_MAX && !program.has_back_references {
+                    if bit >= self.visited_bits_max && !program.has_back_references {
                         return Ok(Outcome::TooLong { start });
                     }
                     let is_new = program.has_back_references || self.visit(bit, meter)?;

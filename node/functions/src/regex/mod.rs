@@ -114,7 +114,8 @@ impl<'m> Matches<'m> {
             return Err(Error::TooLarge("a regular expression can't search a text of 4 GiB".into()));
         }
         let slots = regex.program.new_slots();
-        Ok(Self { regex, text, meter: Meter::new(budget), backtracker: Backtracker::new(text.len()), slots })
+        let backtracker = Backtracker::new(text.len(), budget.shortcut_bytes());
+        Ok(Self { regex, text, meter: Meter::new(budget), backtracker, slots })
     }
 
     /// Finds the first match that begins at `from` or later.
