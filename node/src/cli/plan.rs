@@ -2,7 +2,7 @@
 
 use super::plural::count;
 use beam_client::{Operator, QueryPlan, Traffic};
-use beam_control::health::one_line;
+use beam_control::health::printable;
 use beam_rdf::prefixes::Prefixes;
 use indicatif::{HumanBytes, HumanCount};
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ pub fn write(out: &mut impl Write, plan: &QueryPlan, analyzed: bool, prefixes: &
     line(["ESTIMATE", "ROWS", "MS"], 0, "OPERATOR")?;
     for Operator { depth, label, estimate, rows, time, traffic } in &plan.operators {
         let [estimate, rows] = [estimate, rows].map(|number| HumanCount(*number).to_string());
-        let mut parts = label.lines().map(|part| shortened(&one_line(part), prefixes));
+        let mut parts = label.lines().map(|part| shortened(printable(part).trim(), prefixes));
         line(
             [&estimate, &rows, &format!("{:.1}", time.as_secs_f64() * 1e3)],
             *depth,

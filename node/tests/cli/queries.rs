@@ -141,6 +141,8 @@ fn queries_are_explained_limited_listed_and_cancelled() {
         |arguments: &[&str]| serde_json::from_str::<serde_json::Value>(&succeeds(&cluster.beam(arguments))).unwrap();
     let query = "SELECT * { ?s rdf:value ?n FILTER(?n < 7) }";
     assert!(succeeds(&cluster.beam(&["query", "--explain", query])).contains("?s rdf:value ?n"));
+    let spaced = "ASK { ?s ?p ?o FILTER(CONTAINS(?o, 'a   b')) }";
+    assert!(succeeds(&cluster.beam(&["query", "--explain", spaced])).contains("a   b"));
     assert_eq!(json(&["query", "--analyze", "--format", "json", query])["plan"]["rows"], 7);
 
     let endless = |aggregate| {

@@ -1,10 +1,14 @@
 //! The text of a client's query, made safe and short for an operator's terminal.
 
-/// Without line breaks, and without what a terminal would obey.
-pub fn one_line(text: &str) -> String {
+/// With spaces in place of line breaks, and of what a terminal would obey.
+pub fn printable(text: &str) -> String {
     let reorders_text = |c| matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    let words = text.split(|c: char| c.is_control() || c == ' ' || reorders_text(c));
-    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+    text.replace(|c: char| c.is_control() || reorders_text(c), " ")
+}
+
+/// The words of a [`printable`] text, with one space between them.
+pub fn one_line(text: &str) -> String {
+    printable(text).split(' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 /// What follows the prefixes of a query, in one line of up to `chars_max` characters; the prefixes if nothing else is known of it.

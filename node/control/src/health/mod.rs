@@ -30,7 +30,7 @@ pub use backups::{BackupFault, backup_sentence, refusal_choices, upload_sentence
 pub use config::{ConfigFault, ConfigRemedy, Expiries};
 pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, load_document};
-pub use excerpt::{excerpt, one_line};
+pub use excerpt::{excerpt, one_line, printable};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
 pub use log::{Standing, standing};
 pub use restoring::Restoring;
