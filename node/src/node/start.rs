@@ -105,7 +105,9 @@ impl Start {
             directory: self.directory.clone(),
             log: self.log.clone(),
         };
-        let role = ViewRole::start(&self.env, self.view_options(), cluster).await?;
+        let options = self.view_options();
+        tracing::info!("the cache of this view may take {} MiB", options.store.cache_bytes >> 20);
+        let role = ViewRole::start(&self.env, options, cluster).await?;
         if role.is_free() {
             let nodes = Nodes { env: self.env.clone(), peers: self.peers.clone(), directory: self.directory.clone() };
             let waiting =
