@@ -63,6 +63,12 @@ impl Memory {
         bytes + more <= self.max / FREED_DIVISOR || self.used() + more <= self.max / 2
     }
 
+    /// Whether an attempt that holds so many bytes may take so many more, if it can be repeated with fewer rows.
+    /// It leaves a quarter of the memory to the operators that run on other cores meanwhile.
+    pub fn can_attempt(&self, bytes: usize, more: usize) -> bool {
+        bytes + more <= self.max / FREED_DIVISOR || self.used() + more <= self.max - self.max / 4
+    }
+
     /// The rows that an operator takes between two looks at its memory, if it holds so many bytes for each.
     pub fn portion_rows(&self, row_bytes: usize) -> usize {
         (self.max / FREED_DIVISOR / row_bytes).max(1)

@@ -14,6 +14,8 @@ use std::cmp::Ordering;
 
 /// What the texts of a key count as, in the memory of a query.
 pub const SORTED_TERMS: &str = "the terms to sort";
+/// Shorter runs of a sort could not be merged, because that holds several rows of each.
+pub const RUN_ROWS_MIN: usize = 8;
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum By {
@@ -58,7 +60,9 @@ async fn by_texts(cx: Cx<'_>, distinct: &Batch, var: Var, by: By, wanted: usize)
     let (mut keys, mut ends) = (Vec::new(), vec![0]);
     let mut slices = Slices::new(distinct, if by == By::TermId { Bits::default() } else { vars });
     let mut held = cx.memory.hold(SORTED_TERMS);
+    let can_divide = cx.scratch.is_some() && distinct.len > RUN_ROWS_MIN;
     while let Some((slice, terms)) = slices.next(cx).await? {
+        let before = keys.len();
         for id in slice.map(|row| distinct.cell(var, row)) {
             match terms.get(id).and_then(borrow) {
                 _ if id == UNBOUND => {}
@@ -69,6 +73,9 @@ async fn by_texts(cx: Cx<'_>, distinct: &Batch, var: Var, by: By, wanted: usize)
                 None => append_sort_key(terms.term(id)?.as_ref(), &mut keys),
             }
             ends.push(keys.len());
+        }
+        if can_divide && !cx.memory.can_attempt(before, keys.len() - before) {
+            return Err(cx.memory.exceeded(SORTED_TERMS));
         }
         held.resize(keys.len())?;
     }

@@ -5,7 +5,7 @@
 //! grown large. When it runs short of memory, it writes sorted runs to [files](crate::spill), and merges them.
 //! A merge holds the texts of a few rows of each run, so many runs of long texts are merged in several passes.
 
-use super::ranks::{By, SORTED_TERMS, ranks};
+use super::ranks::{By, RUN_ROWS_MIN, SORTED_TERMS, ranks};
 use crate::Result;
 use crate::batch::{Batch, KEY, Rows, Var};
 use crate::bits::Bits;
@@ -23,8 +23,6 @@ use std::ops::Range;
 const ROW_BYTES: usize = 64;
 /// The batches in which a sorted run is written. Merging holds one or two of each run.
 const RUN_BATCHES: usize = 1024;
-/// Shorter runs could not be merged, because that holds several rows of each.
-const RUN_ROWS_MIN: usize = 8;
 /// A merge has one run for so many rows that can be sorted together.
 const ROWS_PER_MERGED_RUN: usize = 8;
 
