@@ -18,7 +18,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// A merge may have one id for so many facts of the dataset.
-const FACTS_PER_MERGED_ID: u64 = 10;
+const FACTS_PER_MERGED_ID: u64 = 12;
 /// A view has merged all that it will if its files stay the same for this long.
 const REST: Duration = Duration::from_secs(6);
 
