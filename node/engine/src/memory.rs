@@ -58,13 +58,13 @@ impl Memory {
         bytes > self.max / FREED_DIVISOR && !self.can_spare(0)
     }
 
-    /// Whether a table that holds so many bytes may grow by so many more, and leave half of the memory to other operators.
+    /// Whether a table that holds `bytes` may grow by `more`. Half of the query's memory stays free for other operators.
     pub fn can_grow(&self, bytes: usize, more: usize) -> bool {
         bytes + more <= self.max / FREED_DIVISOR || self.used() + more <= self.max / 2
     }
 
-    /// Whether an attempt that holds so many bytes may take so many more, if it can be repeated with fewer rows.
-    /// It leaves a quarter of the memory to the operators that run on other cores meanwhile.
+    /// Whether work that holds `bytes`, and that could start again with fewer rows, may take `more`.
+    /// A quarter of the query's memory stays free for the operators that run on other cores meanwhile.
     pub fn can_attempt(&self, bytes: usize, more: usize) -> bool {
         bytes + more <= self.max / FREED_DIVISOR || self.used() + more <= self.max - self.max / 4
     }

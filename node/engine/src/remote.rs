@@ -29,10 +29,11 @@ pub struct Remote<'a> {
     pub sizes: Sizes,
 }
 
-/// So many look-ups of short terms are under way together, so that the views read while this node decodes.
+/// The most look-ups of short terms that are under way together. The views then read while this node decodes.
 const TERM_LOOKUPS_MAX: usize = 4;
-/// Of terms for several look-ups, so many are asked for first. They are short if they have at most so many bytes.
+/// The terms that are fetched first, to learn their length, when more terms are wanted than one look-up takes.
 const PROBED_TERMS: usize = 64;
+/// If the probed terms have at most this size together, the remaining terms are expected to be short.
 const SHORT_TERMS_BYTES: usize = PROBED_TERMS * 512;
 
 impl Remote<'_> {

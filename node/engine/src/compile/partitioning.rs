@@ -24,7 +24,7 @@ pub struct Survey<'p> {
     pub triples: Vec<&'p TriplePattern>,
     has_graph: bool,
     pub has_groups: bool,
-    /// It has another aggregate than COUNT, whose result may depend on the order of its rows.
+    /// The pattern has an aggregate other than COUNT. The result of such an aggregate may depend on the order of rows.
     pub depends_on_order: bool,
     pub has_distinct: bool,
     pub has_order: bool,

@@ -88,7 +88,7 @@ impl<'a> GroupTable<'a> {
         Ok(())
     }
 
-    /// Its memory, without what the states count by themselves.
+    /// The bytes of the keys and of the cells of all groups. Each aggregate counts its distinct values and accumulators itself.
     fn bytes(&self) -> usize {
         let of_group: usize = self.states.iter().map(State::group_bytes).sum();
         self.keys.bytes() + self.groups.bytes() + self.groups.len * of_group

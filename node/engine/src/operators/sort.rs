@@ -87,7 +87,7 @@ impl Sort {
     }
 
     /// The rows within the limit by the first key, in any order, and those between which further keys must decide.
-    /// This only saves work, so all rows stay if their texts do not fit into memory.
+    /// Dropping the other rows only saves work, so all rows stay if their texts do not fit into memory.
     pub async fn first_rows(&self, cx: Cx<'_>, rows: Batch) -> Result<Batch> {
         if rows.len <= self.limit || self.limit == 0 {
             return Ok(rows);

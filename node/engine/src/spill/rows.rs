@@ -49,7 +49,7 @@ impl Spilled {
         Ok(())
     }
 
-    /// The number of its rows.
+    /// The number of rows in the file.
     pub fn rows(&self) -> usize {
         self.rows
     }
