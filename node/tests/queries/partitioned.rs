@@ -169,6 +169,7 @@ fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
         "SELECT ?o { ?s :p ?o } GROUP BY ?o HAVING(COUNT(*) > 6)",
         "SELECT ?p (COUNT(DISTINCT ?o) AS ?n) { ?s ?p ?o } GROUP BY ?p",
         "SELECT ?s { ?s :t ?text FILTER(CONTAINS(?text, 'number 177')) }",
+        "SELECT (COUNT(?last) AS ?n) { SELECT ?s (MAX(?o) AS ?last) { ?s :q ?o } GROUP BY ?s }",
     ] {
         // The ids of one predicate's subjects alone would take 30,000 bytes.
         let bytes: u64 = traffic(query).map(|view| view.bytes).sum();

@@ -167,7 +167,7 @@ impl<'a> State<'a> {
             }
             Function::Other(Aggregate::Sum | Aggregate::Avg) => self.sum(cx, batch, groups).await?,
             function => match function.extreme().filter(|_| cx.optimizes(Optimization::Kernels)) {
-                Some(better) => self.extreme(cx, batch, groups, better).await?,
+                Some(better) => return self.extreme(cx, batch, groups, better).await,
                 None => batch.rows_where(|_| true),
             },
         };
@@ -223,19 +223,43 @@ impl<'a> State<'a> {
         }))
     }
 
-    /// Returns the rows that are left for accumulators.
-    async fn extreme(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32], better: Ordering) -> Result<Vec<u32>> {
+    /// Keeps the best value of each group, and passes the terms that it cannot compare to the accumulators.
+    ///
+    /// The first IRI or text of a group is kept like a value. If it stays the only one, its text is never read.
+    async fn extreme(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32], better: Ordering) -> Result<()> {
         let ids = self.aggregation.ids(cx, batch).await?;
         let values = cx.values(&ids).await?;
-        Ok(batch.rows_where(|row| {
-            let group = groups[row] as usize;
-            let is_better = values[row].is_better(self.values[group], better);
-            if is_better == Some(true) {
-                self.values[group] = values[row];
-                self.ids[group] = ids[row];
+        let mut passed_ids = Vec::new();
+        let mut passed_groups = Vec::new();
+
+        for ((id, value), group) in ids.into_iter().zip(values).zip(groups) {
+            let best = &mut self.values[*group as usize];
+            let best_id = &mut self.ids[*group as usize];
+            let passed = match (value.is_better(*best, better), value, *best) {
+                (Some(false), ..) => None,
+                (Some(true), ..) | (None, Scalar::Term(_), Scalar::Unknown) => {
+                    (*best, *best_id) = (value, id);
+                    None
+                }
+                (None, Scalar::Term(_), _) if id == *best_id => None,
+                // Further values can then be compared without their texts.
+                (None, Scalar::Value(_), Scalar::Term(_)) if value.order(value).is_some() => {
+                    *best = value;
+                    Some(std::mem::replace(best_id, id))
+                }
+                (None, ..) => Some(id),
+            };
+            if let Some(id) = passed {
+                passed_ids.push(id);
+                passed_groups.push(*group);
             }
-            is_better.is_none()
-        }))
+        }
+
+        if passed_ids.is_empty() {
+            return Ok(());
+        }
+        let weights = vec![1; passed_ids.len()];
+        self.accumulate(cx, elements(passed_ids, passed_groups, weights)).await
     }
 
     /// Adds [`elements`] to their accumulators, or defers them.
