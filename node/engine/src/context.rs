@@ -35,8 +35,6 @@ use std::time::Duration;
 const PAUSE_ROWS: usize = 32_768;
 /// Any call of [`Context::work`] counts as so many more rows, so that a loop over empty batches pauses, too.
 const CALL_ROWS: usize = 32;
-/// A query with more facts moves to a thread of its own, because its tables grow and are sorted without a pause.
-const NETWORK_FACTS_MAX: u64 = 1 << 20;
 /// The nanoseconds that count as one row.
 const ROW_STEPS: usize = 64;
 
@@ -224,7 +222,8 @@ impl<'a> Context<'a> {
         if self.worked.fetch_add(rows + CALL_ROWS, Relaxed) + rows >= PAUSE_ROWS {
             self.worked.store(0, Relaxed);
             let control = &self.options.limits.control;
-            if self.facts.load(Relaxed) > NETWORK_FACTS_MAX && control.is_on_network() {
+            let facts = self.facts.load(Relaxed) as usize;
+            if control.is_on_network() && self.sizes().is_exceeded(Size::NetworkFacts, facts) {
                 control.leave_network().await;
             }
             tokio::task::yield_now().await;

@@ -85,6 +85,12 @@ impl Memory {
         Memory::new(self.max.max(BUFFER_BYTES_MIN), self.pool.clone())
     }
 
+    /// The memory for an index of the terms that are in files. Without such indexes each term would cost several reads.
+    /// A lower limit does not shrink this memory, as it does not shrink the dictionary of a view.
+    pub fn for_file_index(&self) -> Arc<Memory> {
+        Memory::new(self.max.max(crate::MEMORY_BYTES), self.pool.clone())
+    }
+
     pub fn exceeded(&self, what: &str) -> QueryError {
         QueryError::TooLarge {
             what: format!("{what} need more than {} MiB", self.max >> 20),

@@ -132,6 +132,8 @@ sizes! {
     DeferredRows = 1 << 20, tiny 8;
     /// The walks of a path are divided if their pairs take so many bytes. Usually the memory of its query decides.
     PathPairBytes = usize::MAX, tiny 4 << 10;
+    /// A query with more facts leaves the threads of the network, because its tables grow and are sorted without a pause.
+    NetworkFacts = 1 << 20, tiny 64;
 }
 
 /// A value for each [`Size`], and which of them were reached. Clones share that.

@@ -34,11 +34,6 @@ impl Room {
         Room { memory, scratch: Scratch::for_buffers(limits), sizes: sizes.clone() }
     }
 
-    /// The memory for the Bloom filters of what is in files.
-    pub fn filter_bytes_max(memory: &Memory) -> usize {
-        memory.max / 8
-    }
-
     /// Whether so many terms in memory go to the files, which have so many, although there is memory for them.
     pub fn are_many(&self, resident: usize, spilled: usize) -> bool {
         resident > spilled && self.sizes.is_reached(Size::ResidentTerms, resident)
@@ -134,8 +129,7 @@ impl NumberedTerms {
         if self.held.memory().should_free(resident * TERM_BYTES) || self.room.are_many(resident, self.spilled()) {
             self.spill()?;
         }
-        let of_files = self.files.as_ref().map_or(0, |files| files.by_term.bytes());
-        self.held.resize(self.resident.len() * TERM_BYTES + of_files)?;
+        self.held.resize(self.resident.len() * TERM_BYTES)?;
         Ok(numbers)
     }
 
@@ -159,8 +153,8 @@ impl NumberedTerms {
         let files = match &mut self.files {
             Some(files) => files,
             none => {
-                let by_term = SortedRuns::create(scratch, Room::filter_bytes_max(self.held.memory()))?;
-                let listed_held = self.room.memory.for_buffer().hold("its terms");
+                let by_term = SortedRuns::create(scratch, &self.room.memory)?;
+                let listed_held = self.room.memory.for_file_index().hold("its terms");
                 let by_number = Records::create(scratch)?;
                 none.insert(Box::new(Files { listed: Vec::new(), listed_held, by_number, by_term }))
             }

@@ -92,7 +92,7 @@ impl Texts {
         let files = match &mut self.files {
             Some(files) => files,
             none => {
-                let extents = SortedRuns::create(scratch, Room::filter_bytes_max(&self.room.memory))?;
+                let extents = SortedRuns::create(scratch, &self.room.memory)?;
                 none.insert(Box::new(Files { texts: scratch.create()?, extents, count: 0 }))
             }
         };
@@ -114,7 +114,7 @@ impl Texts {
     }
 
     fn account(&mut self) -> Result<()> {
-        self.held.resize(self.resident_bytes + self.files.as_ref().map_or(0, |files| files.extents.bytes()))
+        self.held.resize(self.resident_bytes)
     }
 }
 

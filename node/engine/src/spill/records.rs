@@ -3,6 +3,7 @@
 use super::{Extent, Scratch, ScratchFile};
 use crate::Result;
 use crate::bloom;
+use crate::memory::{Held, Memory};
 use beam_wire::TermId;
 use bytes::Bytes;
 use std::ops::Range;
@@ -69,10 +70,10 @@ impl<const BYTES: usize> Records<BYTES> {
 pub struct SortedRuns<const BYTES: usize> {
     records: Records<BYTES>,
     /// The first term of each page.
-    firsts: Vec<TermId>,
+    firsts: Vec<OrderedId>,
     runs: Vec<Run>,
-    filter_bytes: usize,
-    filter_bytes_max: usize,
+    /// The memory of `firsts` and of the filters.
+    held: Held,
 }
 
 struct Run {
@@ -81,25 +82,23 @@ struct Run {
 }
 
 impl<const BYTES: usize> SortedRuns<BYTES> {
-    pub fn create(scratch: &Scratch, filter_bytes_max: usize) -> Result<Self> {
+    /// `memory` is that of the query.
+    pub fn create(scratch: &Scratch, memory: &Memory) -> Result<Self> {
         let records = Records::create(scratch)?;
-        Ok(SortedRuns { records, firsts: Vec::new(), runs: Vec::new(), filter_bytes: 0, filter_bytes_max })
-    }
-
-    /// The bytes that the filters and the index of pages take in memory.
-    pub fn bytes(&self) -> usize {
-        self.filter_bytes + self.firsts.len() * (size_of::<TermId>() + size_of::<u32>())
+        let held = memory.for_file_index().hold("its terms");
+        Ok(SortedRuns { records, firsts: Vec::new(), runs: Vec::new(), held })
     }
 
     /// Adds a run.
     pub fn add(&mut self, mut records: Vec<[u8; BYTES]>) -> Result<()> {
         records.sort_unstable_by_key(|record| as_number(&term_of(record)));
         let Some(last) = records.last().copied() else { return Ok(()) };
-        let filter = (self.filter_bytes < self.filter_bytes_max).then(|| bloom::build(records.iter().map(term_of)));
-        self.filter_bytes += filter.as_ref().map_or(0, Bytes::len);
+        let filter = self.held.memory().can_spare(0).then(|| bloom::build(records.iter().map(term_of)));
+        let index_bytes = records.len().div_ceil(PAGE_RECORDS) * (size_of::<OrderedId>() + size_of::<u32>());
+        self.held.grow(index_bytes + filter.as_ref().map_or(0, Bytes::len))?;
 
         let first_page = self.firsts.len();
-        self.firsts.extend(records.iter().step_by(PAGE_RECORDS).map(term_of));
+        self.firsts.extend(records.iter().step_by(PAGE_RECORDS).map(|record| as_number(&term_of(record))));
         self.runs.push(Run { pages: first_page..self.firsts.len(), filter });
         // The last page is filled up, so that the next run begins with a page.
         let padding = records.len().next_multiple_of(PAGE_RECORDS) - records.len();
@@ -115,9 +114,11 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
             let mut wanted = Vec::from_iter((0..terms.len()).filter(may_have).filter(|i| found[*i].is_none()));
             wanted.sort_unstable_by_key(|i| as_number(&terms[*i]));
             for i in wanted {
-                let page = self.firsts[pages.clone()].partition_point(|first| *first <= terms[i]).saturating_sub(1);
+                let term = as_number(&terms[i]);
+                let page = self.firsts[pages.clone()].partition_point(|first| *first <= term).saturating_sub(1);
                 let records = self.records.page(pages.start + page)?;
-                found[i] = records.binary_search_by_key(&terms[i], term_of).ok().map(|position| records[position]);
+                let position = records.binary_search_by_key(&term, |record| as_number(&term_of(record)));
+                found[i] = position.ok().map(|position| records[position]);
             }
         }
         Ok(found)
@@ -125,8 +126,10 @@ impl<const BYTES: usize> SortedRuns<BYTES> {
 }
 
 /// A number with the order of a term id, which is compared faster.
+type OrderedId = (u128, u8);
+
 #[inline]
-fn as_number(TermId([first @ .., last]): &TermId) -> (u128, u8) {
+fn as_number(TermId([first @ .., last]): &TermId) -> OrderedId {
     (u128::from_be_bytes(*first), *last)
 }
 
