@@ -1,4 +1,6 @@
-//! `beam export`: writes the database, or one graph, as an RDF file.
+//! `beam export`: writes the database, or one graph, as an RDF file or as a directory of Parquet files.
+
+mod target;
 
 use super::connect::{Connection, topology_at};
 use super::iri::{GraphUse, IriOption};
@@ -8,12 +10,11 @@ use super::signals::stop_signal;
 use super::sparql::prefixes_of;
 use super::{Exit, runtime};
 use anyhow::{Context, Result, bail};
-use beam_backup::export::output::Output;
 use beam_backup::export::stopped::{StoppedError, StoppedViews};
-use beam_backup::export::{ExportError, export};
+use beam_backup::export::{ExportError, export_to_all};
 use beam_client::{DEFAULT_GRAPH, Settings, UNION_GRAPH, When};
 use beam_fanout::snapshot::{Progress, Wanted};
-use beam_rdf::quads::{QuadFormat, Quads, QuadsError};
+use beam_rdf::quads::QuadsError;
 use beam_rdf::write::text;
 use beam_remote::view::{RemoteViews, Views};
 use beam_wire::env::Env;
@@ -27,15 +28,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use target::{Format, Target};
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// The file to write: .nq .trig .jsonld .nt .ttl .rdf, also .gz and .zst; - writes to stdout
+    /// The file to write: .nq .trig .jsonld .nt .ttl .rdf, also .gz and .zst; - writes to stdout. For .parquet, a new directory
     #[arg(default_value = "-", value_name = "FILE")]
     file: PathBuf,
     /// The format, if the file name does not show it; nq by default for stdout
     #[arg(long, value_enum)]
-    format: Option<QuadFormat>,
+    format: Option<Format>,
     /// Export one named graph: an IRI or a prefixed name
     #[arg(long, value_name = "IRI", value_parser = graph)]
     graph: Option<IriOption>,
@@ -80,27 +82,31 @@ fn pattern_of(graph: Option<&Term>) -> GraphPattern {
 
 pub fn run(args: Args) -> Result<()> {
     let to_stdout = args.file == Path::new("-");
-    let format = match args.format.or_else(|| QuadFormat::of_path(&args.file)) {
+    let format = match args.format.or_else(|| Format::of_path(&args.file)) {
         Some(format) => format,
-        None if to_stdout => QuadFormat::NQuads,
+        None if to_stdout => Format::STREAM,
         None => bail!(
-            "{}: the name shows no format to export: add --format (nq, trig, jsonld, nt, ttl, rdf)",
+            "{}: the name shows no format to export: add --format (nq, trig, jsonld, nt, ttl, rdf, parquet)",
             args.file.display()
         ),
     };
+    if to_stdout && format == Format::Parquet {
+        bail!("Parquet is written as a directory of files: name it, as in `beam export --format parquet facts`");
+    }
     let name = if to_stdout { "stdout".to_owned() } else { args.file.display().to_string() };
     let written = |error: std::io::Error| anyhow::Error::new(error).context(format!("cannot write {name}"));
     runtime()?.block_on(async {
-        let output = if to_stdout { Output::stdout() } else { Output::create(&args.file).map_err(written)? };
-        let quads = Quads::new(format, args.graph().is_some(), output);
+        let path = Some(args.file.as_path()).filter(|_| !to_stdout);
+        let mut target = Target::create(format, path, args.graph().is_some()).map_err(written)?;
         let new_bar =
             || if to_stdout && std::io::stdout().is_terminal() { ProgressBar::hidden() } else { progress_bar() };
         if !args.data.is_empty() {
-            return export_stopped(&args, format, quads, &name, new_bar()).await;
+            return export_stopped(&args, format, target, &name, new_bar()).await;
         }
         let (at, settings, graph) = ask_cluster(&args).await?;
         let graphs = pattern_of(graph.as_ref());
-        let quads = quads.with_prefixes(settings.prefixes);
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let writers = target.writers(at, settings.prefixes, cores);
         let (peers, directory, _, env) = args.connection.open_nodes().await?;
         let near = args.connection.near(&topology_at(&args.connection.topology)?)?;
         let views = RemoteViews::start(&env, peers, directory, near);
@@ -108,8 +114,9 @@ pub fn run(args: Args) -> Result<()> {
         let (began, shown) = (env.now(), bar.clone());
         let exporting = async {
             let wanted = Wanted { at, graphs, idle: args.connection.limit() };
-            let (quads, facts) = export(&env, views.clone(), wanted, quads, move |read| show(&shown, read)).await?;
-            env.blocking(move || Ok(quads.finish()?.finish()?)).await.map_err(ExportError::Write)?;
+            let (writers, facts) =
+                export_to_all(&env, views.clone(), wanted, writers, move |read| show(&shown, read)).await?;
+            env.blocking(move || target.finish(writers)).await.map_err(ExportError::Write)?;
             Ok(facts)
         };
         let ended = tokio::select! { biased;
@@ -133,13 +140,7 @@ pub fn run(args: Args) -> Result<()> {
 }
 
 /// Exports from the directories of stopped views.
-async fn export_stopped(
-    args: &Args,
-    format: QuadFormat,
-    mut quads: Quads<Output>,
-    name: &str,
-    bar: ProgressBar,
-) -> Result<()> {
+async fn export_stopped(args: &Args, format: Format, mut target: Target, name: &str, bar: ProgressBar) -> Result<()> {
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     let (wanted, directories) = (past_version(&args.at)?, args.data.clone());
     let graph = args.graph();
@@ -152,8 +153,8 @@ async fn export_stopped(
         let mut settings = Settings::default();
         if format.has_prefixes() || graph.as_ref().is_some_and(IriOption::is_prefixed) {
             settings = Settings::from_facts(views.settings(at, is_wanted)?);
-            quads = quads.with_prefixes(settings.prefixes.clone());
         }
+        let mut writers = target.writers(at, settings.prefixes.clone(), 1);
 
         let prefixes = prefixes_of(settings);
         let exists = async |iri: &str| Ok(views.has_graph(at, TermId::of(&Term::Iri(iri.into())), is_wanted)?);
@@ -164,8 +165,8 @@ async fn export_stopped(
             show(&shown, Progress { read, all: None });
             !interruption.load(Ordering::Relaxed)
         };
-        let facts = views.export(at, pattern_of(graph.as_ref()), &mut quads, goes_on)?;
-        quads.finish().and_then(|output| output.finish().map_err(QuadsError::Output)).map_err(StoppedError::Write)?;
+        let facts = views.export(at, pattern_of(graph.as_ref()), &mut writers[0], goes_on)?;
+        target.finish(writers).map_err(StoppedError::Write)?;
         anyhow::Ok((facts, at, graph))
     }));
     let ended = tokio::select! { biased;

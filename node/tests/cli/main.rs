@@ -8,6 +8,7 @@ mod growing;
 mod history;
 mod iris;
 mod mistakes;
+mod parquet;
 mod queries;
 mod renewal;
 mod serve;

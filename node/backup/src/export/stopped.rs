@@ -3,9 +3,9 @@
 //! Facts come from the subject space and their terms from the term space, so the views together must hold all of both. The terms of one
 //! partition's facts lie in all partitions: a part of the views is not enough for a part of the facts.
 
-use super::is_exported;
+use super::{FactWriter, is_exported};
 use beam_fanout::lookup::text_bytes;
-use beam_rdf::quads::{Quads, QuadsError};
+use beam_rdf::quads::QuadsError;
 use beam_view::stopped::StoppedView;
 use beam_view::storage::{OpenError, StorageError};
 use beam_wire::fact::GraphPattern;
@@ -13,7 +13,6 @@ use beam_wire::settings::RESERVED;
 use beam_wire::space::overlay;
 use beam_wire::{Epoch, Fact, LogIndex, Name, Range, Space, Term, TermId, Version};
 use std::collections::HashMap;
-use std::io::Write;
 use std::path::PathBuf;
 
 /// A batch is written when it has this many facts, or its terms have this many bytes.
@@ -144,11 +143,11 @@ impl StoppedViews {
     }
 
     /// Writes the facts of some graphs, and returns their number. `goes_on` is called with the number so far, and may end the export.
-    pub fn export<W: Write>(
+    pub fn export(
         &self,
         at: Version,
         graphs: GraphPattern,
-        output: &mut Quads<W>,
+        output: &mut impl FactWriter,
         mut goes_on: impl FnMut(u64) -> bool,
     ) -> Result<u64, StoppedError> {
         let mut batch = self.batch(at)?;
@@ -285,8 +284,8 @@ impl Batch<'_> {
         view.term(id).map_err(failed(view))
     }
 
-    fn write<W: Write>(&mut self, output: &mut Quads<W>) -> Result<(), QuadsError> {
+    fn write(&mut self, output: &mut impl FactWriter) -> Result<(), QuadsError> {
         self.bytes = 0;
-        output.write(std::mem::take(&mut self.facts), &std::mem::take(&mut self.terms))
+        output.write_facts(std::mem::take(&mut self.facts), &std::mem::take(&mut self.terms))
     }
 }
