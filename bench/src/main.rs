@@ -20,6 +20,7 @@ mod etcd;
 mod facts;
 mod figures;
 mod graphs;
+mod grow;
 mod hedge;
 mod http;
 mod http_client;
@@ -78,6 +79,8 @@ enum Bench {
     Overload(overload::Args),
     /// Query and write while the cluster is repartitioned, and back
     Repartition(repartition::Args),
+    /// Add a view server to a cluster with the facts of a file: CPU time and bytes
+    Grow(grow::Args),
     /// Copy, delete and clear millions of facts in one update each, while queries go on
     Bulk(bulk::Args),
     /// Write a file as one transaction, then replace, delete and drop it, and revert a drop, compared with loading it
@@ -141,6 +144,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Hedge(args) => hedge::run(args)?,
         Bench::Overload(args) => overload::run(args)?,
         Bench::Repartition(args) => repartition::run(args)?,
+        Bench::Grow(args) => grow::run(args)?,
         Bench::Bulk(args) => bulk::run(args)?,
         Bench::Large(args) => large::run(args)?,
         Bench::Dr(args) => dr::run(args)?,

@@ -7,7 +7,7 @@ use crate::traffic::{self, Begun, Traffic, all_agree};
 use anyhow::{Context, Result, bail, ensure};
 use beam_control::repartition::{Layout, Nodes, Progress, plan};
 use beam_view::ViewOptions;
-use beam_wire::{Name, Role};
+use beam_wire::{Name, Partitioning, Role};
 use std::time::Duration;
 
 #[derive(clap::Args)]
@@ -75,7 +75,7 @@ async fn repartition_and_back(cluster: &Cluster, calm: Duration) -> Result<Begun
 }
 
 async fn repartition(nodes: &Nodes, partitions: u32, begun: &mut Begun) -> Result<()> {
-    let wanted = Layout { partitions, replicas: REPLICAS };
+    let wanted = Layout { partitions: Partitioning::new(partitions, 0)?, replicas: REPLICAS };
     let plan = plan(wanted, &nodes.survey().await);
     if let Some(impossible) = &plan.impossible {
         bail!("{impossible}");

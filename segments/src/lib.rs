@@ -23,7 +23,7 @@
 //! ```
 //!
 //! A live row that is deleted later gets a [`Tombstone`] in another file. [`merge`] replaces any segments by one. The same
-//! content always gives the same bytes, whether it was built at once or merged.
+//! content always gives the same bytes, whether it was built at once or merged. [`cut`] writes a part of some segments.
 //!
 //! Every page is checked whenever it is read from its file. This crate opens no files and starts no threads.
 
@@ -64,7 +64,7 @@ pub use filter::Holders;
 pub use lifetimes::{Lifetimes, NEVER};
 pub use lists::{Lists, Ranks};
 pub use memory::Memory;
-pub use merge::{MERGE_BYTES_PER_ID, Surroundings, merge};
+pub use merge::{Cut, MERGE_BYTES_PER_ID, Pinning, Placement, Surroundings, cut, merge};
 pub use order::Order;
 pub use page::ReadAt;
 pub use pieces::{Packed, Pieces};

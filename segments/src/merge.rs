@@ -6,6 +6,10 @@
 //! Live rows that were deleted since their segment was written move to the tables of past versions. A merge that *sweeps* drops
 //! old versions, and then the ids and terms that no row has any more.
 
+mod cut;
+
+pub use cut::{Cut, Pinning, Placement, cut};
+
 use crate::Order;
 use crate::blocks::Blocks;
 use crate::column::VALUES_MAX as PAGE_ROWS;
@@ -15,7 +19,7 @@ use crate::id_map::IdMap;
 use crate::lifetimes::{Lifetimes, NEVER};
 use crate::page::PageWriter;
 use crate::segment::{Index, Segment};
-use crate::table::{Block, LocalKey, Table, TableWriter, join, split};
+use crate::table::{Block, LocalKey, Table, TableIndex, TableWriter, join, split};
 use crate::texts::{self, TextReader};
 use crate::tournament::Tournament;
 use beam_model::{LogIndex, TermId};
@@ -57,27 +61,14 @@ pub fn merge(
     out: &mut dyn Write,
 ) -> Result<()> {
     let kept_versions = sweep_until.map_or(Lifetimes::ALL, Lifetimes::outliving);
-    let mut merged = Merged::of(inputs, surroundings, kept_versions)?;
+    let mut merged = Merged::of(inputs, surroundings, kept_versions, drop)?;
     let kept_ids = sweep_until.map(|_| merged.drop_unused()).transpose()?;
-    let (mut pages, mut index) = (PageWriter::new(out), Index::default());
 
-    let mut readers: Vec<(DictionaryReader, TextReader)> = inputs.iter().map(|_| Default::default()).collect();
-    let kept = || merged.sources().filter(|(.., keep)| *keep != Keep::Nothing);
-    let entries = kept().map(|(input, local, _)| readers[input].0.entry(&inputs[input], local));
-    let count = merged.origins.iter().filter(|origin| origin.keep != Keep::Nothing).count();
-    dictionary::write(&mut pages, &mut index, count as u32, entries)?;
-
-    let stored = (0..).zip(kept()).filter(|(_, (.., keep))| *keep == Keep::Term);
-    let terms = stored.map(|(id, (input, local, _))| Ok((id, readers[input].1.term(&inputs[input], local)?)));
-    index.texts = texts::write(&mut pages, texts::Compression::WithSymbols, terms)?;
-
+    let mut pages = PageWriter::new(out);
+    let mut index = merged.write_terms(&mut pages)?;
     for table in Table::all() {
-        let mut writer = TableWriter::new(table);
-        merged.for_each_row(table, |Row { key, inserted, deleted }| {
-            let ids = kept_ids.as_ref().map_or(split(key), |kept| split(key).map(|id| kept.rank(id)));
-            writer.add(&mut pages, ids, inserted, deleted)
-        })?;
-        index.tables[table.number()] = writer.finish(&mut pages)?;
+        index.tables[table.number()] =
+            merged.write_table(&mut pages, table, merged.cursors(table), kept_ids.as_ref())?;
     }
     index.write(pages)
 }
@@ -87,6 +78,8 @@ struct Merged<'a> {
     inputs: &'a [Arc<Segment>],
     surroundings: &'a dyn Surroundings,
     kept_versions: Lifetimes,
+    /// Rows that were inserted after this index are dropped, and those that were deleted after it are live.
+    as_of: u64,
     /// For each input, the merged id of each local id.
     maps: Vec<IdMap>,
     /// For each merged id.
@@ -121,7 +114,13 @@ impl Row {
 }
 
 impl<'a> Merged<'a> {
-    fn of(inputs: &'a [Arc<Segment>], surroundings: &'a dyn Surroundings, kept_versions: Lifetimes) -> Result<Self> {
+    /// `on_id` is called with the term id of each merged id, in their order.
+    fn of(
+        inputs: &'a [Arc<Segment>],
+        surroundings: &'a dyn Surroundings,
+        kept_versions: Lifetimes,
+        mut on_id: impl FnMut(TermId),
+    ) -> Result<Self> {
         let ids: u64 = inputs.iter().map(|input| u64::from(input.ids())).sum();
         assert!(inputs.len() <= 256 && ids <= i32::MAX as u64, "too much for one segment");
         let mut maps: Vec<IdMap> = inputs.iter().map(|input| IdMap::with_capacity(input.ids() as usize)).collect();
@@ -139,6 +138,7 @@ impl<'a> Merged<'a> {
             let Reverse((id, input, stored)) = *head;
             if previous.replace(id) != Some(id) {
                 origins.push(Origin { input, keep: Keep::Id });
+                on_id(id);
             }
             let (merged, map) = (origins.len() - 1, &mut maps[usize::from(input)]);
             if stored && origins[merged].keep == Keep::Id {
@@ -150,31 +150,75 @@ impl<'a> Merged<'a> {
                 None => drop(PeekMut::pop(head)),
             }
         }
-        Ok(Merged { inputs, surroundings, kept_versions, maps, origins })
+        Ok(Merged { inputs, surroundings, kept_versions, as_of: NEVER, maps, origins })
+    }
+
+    /// Writes the dictionary and the terms.
+    fn write_terms(&self, pages: &mut PageWriter<'_>) -> Result<Index> {
+        let inputs = self.inputs;
+        let mut index = Index::default();
+        let mut readers: Vec<(DictionaryReader, TextReader)> = inputs.iter().map(|_| Default::default()).collect();
+        let kept = || self.sources().filter(|(.., keep)| *keep != Keep::Nothing);
+
+        let entries = kept().map(|(input, local, keep)| {
+            let (id, _) = readers[input].0.entry(&inputs[input], local)?;
+            Ok((id, keep == Keep::Term))
+        });
+        let count = self.origins.iter().filter(|origin| origin.keep != Keep::Nothing).count();
+        dictionary::write(pages, &mut index, count as u32, entries)?;
+
+        let stored = (0..).zip(kept()).filter(|(_, (.., keep))| *keep == Keep::Term);
+        let terms = stored.map(|(id, (input, local, _))| Ok((id, readers[input].1.term(&inputs[input], local)?)));
+        index.texts = texts::write(pages, texts::Compression::WithSymbols, terms)?;
+        Ok(index)
+    }
+
+    /// Writes the rows of some cursors as a table. Without `kept_ids`, the merged ids are the new local ids.
+    fn write_table(
+        &self,
+        pages: &mut PageWriter<'_>,
+        table: Table,
+        cursors: Vec<Cursor<'_>>,
+        kept_ids: Option<&KeptIds>,
+    ) -> Result<TableIndex> {
+        let mut writer = TableWriter::new(table);
+        for_each_row(cursors, |Row { key, inserted, deleted }| {
+            let ids = kept_ids.map_or(split(key), |kept| split(key).map(|id| kept.rank(id)));
+            writer.add(pages, ids, inserted, deleted)
+        })?;
+        writer.finish(pages)
     }
 
     /// Drops the ids that no row has, unless their terms are needed elsewhere. Returns the others.
     fn drop_unused(&mut self) -> Result<KeptIds> {
-        let mut bits = vec![0u64; self.origins.len().div_ceil(64)];
+        let mut used = IdBits::with_capacity(self.origins.len());
         for mut cursor in Table::all().flat_map(|table| self.cursors(table)) {
             while let Some(row) = cursor.next()? {
-                split(row.key).iter().for_each(|id| bits[*id as usize / 64] |= 1 << (id % 64));
+                split(row.key).into_iter().for_each(|id| used.insert(id));
             }
         }
+
         let mut readers: Vec<DictionaryReader> = self.inputs.iter().map(|_| Default::default()).collect();
-        for (id, (input, local, keep)) in self.sources().enumerate() {
-            if keep == Keep::Term && bits[id / 64] >> (id % 64) & 1 == 0 {
+        for (id, (input, local, keep)) in (0..).zip(self.sources()) {
+            if keep == Keep::Term && !used.contains(id) {
                 let (term, _) = readers[input].entry(&self.inputs[input], local)?;
-                bits[id / 64] |= u64::from(self.surroundings.needs_term(&term)?) << (id % 64);
+                if self.surroundings.needs_term(&term)? {
+                    used.insert(id);
+                }
             }
         }
-        for (id, origin) in self.origins.iter_mut().enumerate() {
-            if bits[id / 64] >> (id % 64) & 1 == 0 {
+        Ok(self.keep_only(used))
+    }
+
+    fn keep_only(&mut self, kept: IdBits) -> KeptIds {
+        for (id, origin) in (0..).zip(&mut self.origins) {
+            if !kept.contains(id) {
                 origin.keep = Keep::Nothing;
             }
         }
+        let IdBits(bits) = kept;
         let before = bits.iter().scan(0, |sum, word| Some(std::mem::replace(sum, *sum + word.count_ones()))).collect();
-        Ok(KeptIds { bits, before })
+        KeptIds { bits, before }
     }
 
     /// For each merged id, its input and its local id there.
@@ -195,6 +239,7 @@ impl<'a> Merged<'a> {
             Table::Past(_) => Lifetimes { deleted: [self.kept_versions.deleted[0], NEVER - 1], ..Lifetimes::ALL },
             Table::Live(_) | Table::Pins => Lifetimes::LIVE,
         };
+        let wanted = Lifetimes { inserted: [0, self.as_of], ..wanted };
         let mut cursors = Vec::new();
         for (input, segment) in self.inputs.iter().enumerate() {
             let changed = match table {
@@ -203,7 +248,7 @@ impl<'a> Merged<'a> {
             };
             let mut add = |table, changed| {
                 let (blocks, rows, deleted) = (segment.blocks(table, &[]), Vec::new(), Vec::new());
-                cursors.push(Cursor { merged: self, input, blocks, changed, wanted, deleted, rows });
+                cursors.push(Cursor { merged: self, input, blocks, changed, wanted, centres: None, deleted, rows });
             };
             if let Some(order) = changed {
                 add(Table::Live(order), changed);
@@ -211,33 +256,56 @@ impl<'a> Merged<'a> {
             if (changed.is_none() || table.is_past()) && segment.rows_in(table) > 0 {
                 add(table, None);
             }
+            if let Table::Live(order) = table
+                && segment.lifetimes(Table::Past(order)).deleted[1] > self.as_of
+            {
+                add(Table::Past(order), None);
+            }
         }
         cursors
     }
+}
 
-    /// Calls `each` with the rows of a table of the result, in ascending order.
-    fn for_each_row(&self, table: Table, mut each: impl FnMut(Row) -> Result<()>) -> Result<()> {
-        let mut cursors = self.cursors(table);
-        let head = |cursor: &mut Cursor<'_>| Ok(cursor.next()?.unwrap_or(Row::END));
-        let Some(mut heads) = Tournament::of(cursors.iter_mut().map(head).collect::<Result<_>>()?) else {
+/// Calls `each` with the rows of some cursors, in ascending order.
+fn for_each_row(mut cursors: Vec<Cursor<'_>>, mut each: impl FnMut(Row) -> Result<()>) -> Result<()> {
+    let head = |cursor: &mut Cursor<'_>| Ok(cursor.next()?.unwrap_or(Row::END));
+    let Some(mut heads) = Tournament::of(cursors.iter_mut().map(head).collect::<Result<_>>()?) else {
+        return Ok(());
+    };
+    let mut previous = Row::END;
+    loop {
+        let (number, row) = heads.winner();
+        if row == Row::END {
             return Ok(());
-        };
-        let mut previous = Row::END;
-        loop {
-            let (number, row) = heads.winner();
-            if row == Row::END {
-                return Ok(());
-            }
-            // Several inputs may pin the same term.
-            if std::mem::replace(&mut previous, row) != row {
-                each(row)?;
-            }
-            heads.advance(head(&mut cursors[number])?);
         }
+        // Several inputs may pin the same term.
+        if std::mem::replace(&mut previous, row) != row {
+            each(row)?;
+        }
+        heads.advance(head(&mut cursors[number])?);
     }
 }
 
 /// A set of merged ids.
+struct IdBits(Vec<u64>);
+
+impl IdBits {
+    fn with_capacity(ids: usize) -> IdBits {
+        IdBits(vec![0; ids.div_ceil(64)])
+    }
+
+    #[inline]
+    fn insert(&mut self, id: u32) {
+        self.0[id as usize / 64] |= 1 << (id % 64);
+    }
+
+    #[inline]
+    fn contains(&self, id: u32) -> bool {
+        self.0[id as usize / 64] >> (id % 64) & 1 == 1
+    }
+}
+
+/// The merged ids that the new segment has.
 struct KeptIds {
     bits: Vec<u64>,
     /// The number of members before each word.
@@ -259,6 +327,8 @@ struct Cursor<'a> {
     /// The order of a live table in which rows were deleted since.
     changed: Option<Order>,
     wanted: Lifetimes,
+    /// A column, and the merged ids that a wanted row has in it.
+    centres: Option<(usize, &'a IdBits)>,
     deleted: Vec<u64>,
     /// What is left of the current block. The next row is last.
     rows: Vec<Row>,
@@ -291,7 +361,11 @@ impl Cursor<'_> {
             _ => &[],
         };
         for i in (0..block.len()).rev() {
-            let (inserted, deleted) = (block.inserted[i], self.deleted.get(i).copied().unwrap_or(NEVER));
+            if self.centres.is_some_and(|(column, centres)| !centres.contains(ids[column][i])) {
+                continue;
+            }
+            let inserted = block.inserted[i];
+            let deleted = self.deleted.get(i).copied().filter(|at| *at <= self.merged.as_of).unwrap_or(NEVER);
             if self.wanted.contain(inserted, deleted) && !block.begins_with_any(i, dropped) {
                 self.rows.push(Row { key: join([ids[0][i], ids[1][i], ids[2][i], ids[3][i]]), inserted, deleted });
             }

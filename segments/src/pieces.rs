@@ -38,6 +38,16 @@ impl Packed {
         Packed(packed)
     }
 
+    /// The inverse of [`Packed::into_stored`]. Invalid bytes fail when they are unpacked.
+    pub fn from_stored(stored: Vec<u8>) -> Packed {
+        Packed(stored)
+    }
+
+    /// Its bytes as a file has them.
+    pub fn into_stored(self) -> Vec<u8> {
+        self.0
+    }
+
     /// Its size.
     pub fn len(&self) -> usize {
         self.0.len()

@@ -136,6 +136,8 @@ listed! {
         PastDropped,
         /// A view has committed a large transaction by adopting its draft.
         DraftAdopted,
+        /// A view has found the rows of a large transaction's deletes before its commit.
+        DeletesAdopted,
         /// A view has merged segments.
         SegmentsMerged,
         /// A view has found its data damaged.
@@ -146,6 +148,8 @@ listed! {
         ViewOvertaken,
         /// A view has copied the files of a replica.
         ViewCopiedFiles,
+        /// A view has copied files that a view with other ranges has cut for it.
+        ViewCopiedCut,
         /// A view has copied the rows of replicas.
         ViewCopiedRows,
         /// A view continues in a log that was recovered from its version.

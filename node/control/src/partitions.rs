@@ -1,11 +1,14 @@
 //! Ranges as partitions: `1/5, 4/5` for people, and the lines of `topology.toml`.
 
 use beam_wire::message::view::Served;
-use beam_wire::{Range, Space};
+use beam_wire::{Partitioning, Range, Space};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Ranges are shown as partitions up to this number of partitions, and by their points beyond it.
 const PARTITIONS_SHOWN_MAX: u32 = 4096;
+/// The first partition of `4+1`, `3+2` and so on is the same range.
+const CANDIDATES_MAX: usize = 8;
 
 /// Ranges in short: `1/5, 4/5`; with the names of the spaces where these differ.
 pub fn describe(serves: &[Served]) -> String {
@@ -25,7 +28,7 @@ pub fn describe(serves: &[Served]) -> String {
 pub fn topology_lines(serves: &[Served]) -> Option<String> {
     let by_space = by_space(serves);
     let ranges = by_space.values().next()?;
-    if by_space.values().any(|other| other != ranges) || common_count(ranges).is_none() {
+    if by_space.values().any(|other| other != ranges) || partitionings(ranges).is_empty() {
         return None;
     }
     let quoted: Vec<String> = names(ranges).iter().map(|name| format!("{name:?}")).collect();
@@ -72,7 +75,7 @@ pub fn partition_count(range: &Range) -> Option<u32> {
 }
 
 /// Which of `n` partitions a range is, from 0; none if it is none of them.
-pub fn partition_of(range: Range, n: u32) -> Option<u32> {
+fn partition_of(range: Range, n: u32) -> Option<u32> {
     let near = ((u128::from(range.first.0) * u128::from(n)) >> 64) as u32;
     (near..=near + 1).find(|i| *i < n && Range::partition(*i, n) == range)
 }
@@ -90,10 +93,44 @@ fn common_count(ranges: &BTreeSet<Range>) -> Option<u32> {
     (1..=PARTITIONS_SHOWN_MAX).find(|n| ranges.iter().all(|range| partition_of(*range, *n).is_some()))
 }
 
+/// The partitionings of which these ranges are some partitions: one of equal partitions if there is any, and then those with added ones.
+fn partitionings(ranges: &BTreeSet<Range>) -> Vec<Partitioning> {
+    let listed = Vec::from_iter(ranges.iter().copied());
+    let equal = common_count(ranges).and_then(|count| Partitioning::new(count, 0).ok());
+    let mut all = Vec::from_iter(equal.into_iter().chain(Partitioning::added_with(&listed).take(CANDIDATES_MAX)));
+    all.sort_by_key(|partitioning| (partitioning.count(), partitioning.added()));
+    all
+}
+
+/// The partitioning that most of some views have. `rank` decides between those that equally many views have.
+pub fn prevailing<'a, R: Ord>(
+    views: impl Iterator<Item = &'a [Served]>,
+    rank: impl Fn(Partitioning) -> R,
+) -> Option<Partitioning> {
+    let mut votes: BTreeMap<Partitioning, usize> = BTreeMap::new();
+    for ranges in views.filter_map(|serves| by_space(serves).into_values().next()) {
+        let mut candidates = partitionings(&ranges);
+        match candidates.first().map(|fewest| fewest.count()) {
+            Some(count) => candidates.retain(|candidate| candidate.count() == count),
+            // The view mixes partitionings, and counts for each of them.
+            None => {
+                candidates.extend(ranges.iter().filter_map(|range| Partitioning::new(partition_count(range)?, 0).ok()))
+            }
+        }
+        BTreeSet::from_iter(candidates).into_iter().for_each(|candidate| *votes.entry(candidate).or_default() += 1);
+    }
+    let best =
+        votes.into_iter().max_by_key(|(found, votes)| (*votes, rank(*found), found.count(), Reverse(found.added())));
+    best.map(|(partitioning, _)| partitioning)
+}
+
 fn names(ranges: &BTreeSet<Range>) -> Vec<String> {
-    let count = common_count(ranges);
-    let count_of = |range: &Range| count.or_else(|| partition_count(range));
-    let name = |range: &Range| match count_of(range).and_then(|n| Some((partition_of(*range, n)?, n))) {
+    if let Some(partitioning) = partitionings(ranges).first()
+        && let Some(numbers) = partitioning.partitions_with(&Vec::from_iter(ranges.iter().copied()))
+    {
+        return numbers.into_iter().map(|number| format!("{}/{partitioning}", number + 1)).collect();
+    }
+    let name = |range: &Range| match partition_count(range).and_then(|n| Some((partition_of(*range, n)?, n))) {
         Some((i, n)) => format!("{}/{n}", i + 1),
         None => range.to_string(),
     };
@@ -118,6 +155,21 @@ mod tests {
         let free = vec![Served { space: Space::Object, range: Range { first: Point(1), last: Point(7) } }];
         assert_eq!(describe(&free), "object 0000000000000001..=0000000000000007");
         assert_eq!(topology_lines(&free), None);
+    }
+
+    #[test]
+    fn added_partitions_are_named_and_recognised_together() {
+        let partitioning: Partitioning = "4+1".parse().unwrap();
+        let in_all_spaces = |ranges: Vec<Range>| {
+            Vec::from_iter(
+                Space::ALL.iter().flat_map(|space| ranges.iter().map(|range| Served { space: *space, range: *range })),
+            )
+        };
+        let views = Vec::from_iter(partitioning.ranges().into_iter().map(in_all_spaces));
+        assert_eq!(describe(&views[1]), "2/4+1");
+        assert_eq!(topology_lines(&views[4]).unwrap(), "partition = \"5/4+1\"");
+        assert_eq!(describe(&[&views[1][..], &views[4]].concat()), "2/4+1, 5/4+1");
+        assert_eq!(prevailing(views.iter().map(Vec::as_slice), |_| ()), Some(partitioning));
     }
 
     #[test]

@@ -21,6 +21,8 @@ pub struct Part {
     pub view: Name,
     /// From the first to the last wanted point that it is asked for. The view serves all of it.
     pub range: Range,
+    /// If the view is asked for all its ranges in one request, these. Otherwise it is empty.
+    pub all_ranges: Vec<Range>,
     /// How many entries the view must apply first: it will wait for them.
     pub behind: u64,
     /// The view is ejected, and no other can answer.
@@ -31,6 +33,27 @@ pub struct Part {
     pub hedge_delay: Duration,
     /// The round trip to the view.
     pub round_trip: Duration,
+}
+
+impl Part {
+    /// The wanted points that it is for.
+    pub fn of_wanted(&self, wanted: &[Range]) -> Vec<Range> {
+        match &self.all_ranges[..] {
+            [] => within(wanted, self.range),
+            ranges => ranges.to_vec(),
+        }
+    }
+}
+
+/// Makes one part of those in which a view is asked for all its `ranges`, if it has several.
+pub fn join_parts(parts: &mut Vec<Part>, view: &Name, ranges: Vec<Range>) {
+    let is_own = |part: &Part, range: &Range| part.view == *view && part.range == *range;
+    if ranges.len() < 2 || !ranges.iter().all(|range| parts.iter().any(|part| is_own(part, range))) {
+        return;
+    }
+    parts.retain(|part| !ranges[1..].iter().any(|range| is_own(part, range)));
+    let first = parts.iter_mut().find(|part| is_own(part, &ranges[0])).expect("each range has a part");
+    first.all_ranges = ranges;
 }
 
 /// No view serves these points.
@@ -77,7 +100,16 @@ pub fn cover(
             open.next();
         }
         let Candidate { view, behind, ejected, round_trip, .. } = chosen.candidate.clone();
-        parts.push(Part { view, range: Range { first, last }, behind, ejected, rivals, hedge_delay, round_trip });
+        parts.push(Part {
+            view,
+            range: Range { first, last },
+            all_ranges: Vec::new(),
+            behind,
+            ejected,
+            rivals,
+            hedge_delay,
+            round_trip,
+        });
     }
     Ok(parts)
 }

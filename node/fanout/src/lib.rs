@@ -63,6 +63,14 @@ pub trait Question: Send + Sync {
     fn accepts(&self, _view: &View) -> bool {
         true
     }
+    /// Whether a view that is asked for all its ranges gets one request, and not one for each range.
+    fn joins_ranges(&self, _view: &View) -> bool {
+        false
+    }
+    /// The request for all ranges of a view that [gets one](Question::joins_ranges).
+    fn joined_request(&self, _ranges: &[Range]) -> Self::Call {
+        unreachable!("this question joins no ranges")
+    }
     /// The request whose text the views run, if they do. They need one of its places then.
     fn exposure(&self) -> Option<&Exposure> {
         None

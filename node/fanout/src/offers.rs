@@ -1,7 +1,7 @@
 //! What the connected views offer for a question, and which of them are assigned to its points.
 
 use super::choose::{Candidate, choose};
-use super::cover::{Offer, Part, cover};
+use super::cover::{Offer, Part, cover, join_parts};
 use super::hedge;
 use super::part::Asked;
 use crate::position;
@@ -27,14 +27,32 @@ impl Asked<'_> {
         let allowed = table.iter().filter(|v| !avoid.contains(&v.node));
         let offers: Vec<Offer> = allowed.flat_map(|v| self.offers(v, ejector.is_ejected(&v.node))).collect();
         let mut below = |n| self.fanout.env.random_below(n);
-        cover(wanted, &offers, &mut |candidates| choose(candidates, &mut below)).map_err(|uncovered| {
+        let mut joining = table.iter().filter(|view| view.status.serves.len() > Space::ALL.len()).collect::<Vec<_>>();
+        joining.retain(|view| self.q.joins_ranges(view));
+
+        // A view that has one of its ranges gets the others, too, so that its parts can be joined.
+        let mut chosen: Vec<Name> = Vec::new();
+        let mut choose_view = |candidates: &[&Candidate]| {
+            let again = candidates.iter().position(|candidate| chosen.contains(&candidate.view));
+            let position = again.unwrap_or_else(|| choose(candidates, &mut below));
+            let node = &candidates[position].view;
+            chosen.extend(joining.iter().any(|view| view.node == *node).then(|| node.clone()));
+            position
+        };
+        let mut parts = cover(wanted, &offers, &mut choose_view).map_err(|uncovered| {
             if let Some(too_old) = self.too_old(wanted, &table) {
                 return too_old;
             }
             let space = self.topic.space.map_or(String::new(), |s| format!(" serves {} of the {s} space", uncovered.0));
             let verb = if space.is_empty() { " answers" } else { "" };
             CallError::later(Code::Unavailable, 500, format!("no view{verb}{space} at version {}", self.topic.at))
-        })
+        })?;
+
+        for view in joining {
+            let ranges = self.offers(view, false).into_iter().map(|offer| offer.range);
+            join_parts(&mut parts, &view.node, ranges.collect());
+        }
+        Ok(parts)
     }
 
     /// Refuses a version that no view keeps any more, not even one that has failed. Other views may keep what one has pruned: views that

@@ -113,7 +113,7 @@ impl Asked<'_> {
             let mut answer = fanout.views.call_encoded(
                 &view,
                 self.topic.asking,
-                self.q.request(shared).encoded,
+                self.q.request(shared, &[]).encoded,
                 env.now() + PROBE_TIMEOUT,
             );
             // A view of another datacenter never answers within the delay of a near one.

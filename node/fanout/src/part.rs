@@ -1,6 +1,6 @@
 //! Runs one question: follows each of its parts until a view has answered it.
 
-use super::cover::{Part, within};
+use super::cover::Part;
 use super::eject::is_blamed;
 use super::hedge::{Attempt, GiveUp, Hedge, Next};
 use super::outcomes::Sent;
@@ -103,7 +103,7 @@ impl<'a> Asked<'a> {
             // No view serves some of the points now: the whole is one part, until one does.
             Err(_) => return self.part(wanted, None, none, true).await,
         };
-        let wanted_of: Vec<Vec<Range>> = parts.iter().map(|p| within(wanted, p.range)).collect();
+        let wanted_of: Vec<Vec<Range>> = parts.iter().map(|p| p.of_wanted(wanted)).collect();
         let asked = parts.into_iter().zip(&wanted_of).map(|(p, wanted)| async move {
             // A view of this node may read on this thread, so requests to others leave first.
             if self.fanout.node.as_ref() == Some(&p.view) {

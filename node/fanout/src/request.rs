@@ -1,6 +1,6 @@
 //! Sends the requests of one attempt, and turns the replies into events.
 
-use super::cover::{Part, within};
+use super::cover::Part;
 use super::hedge::Hedge;
 use super::part::{Asked, Event, Events, Failed};
 use super::untyped::{Request, Results};
@@ -38,7 +38,7 @@ impl Asked<'_> {
         }
         let avoid: BTreeSet<Name> = hedge.excluded();
         stream::once(async move {
-            let wanted_of: Vec<Vec<Range>> = parts.iter().map(|p| within(wanted, p.range)).collect();
+            let wanted_of: Vec<Vec<Range>> = parts.iter().map(|p| p.of_wanted(wanted)).collect();
             let asked = parts.into_iter().zip(&wanted_of).map(|(p, wanted)| {
                 let asked: BoxFuture<'_, _> = Box::pin(self.part(wanted, Some(p), &avoid, false));
                 asked
@@ -80,7 +80,7 @@ impl Asked<'_> {
             let error = CallError::elsewhere(Code::Unavailable, format!("{} is no longer connected", part.view));
             return stream::iter([Event::Failed(Failed::new(Some(part.view), error))]).boxed();
         };
-        let Request { encoded, expected, take } = self.q.request(part.range);
+        let Request { encoded, expected, take } = self.q.request(part.range, &part.all_ranges);
         let deadline = self.fanout.started + self.deadline;
         let asking = if part.behind > 0 { Asking::Behind } else { self.topic.asking };
         let replies = self.fanout.views.call_encoded(&view, asking, encoded, deadline);

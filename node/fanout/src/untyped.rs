@@ -14,7 +14,9 @@ pub(crate) trait AnyQuestion: Sync {
     fn accepts(&self, view: &View) -> bool;
     fn exposure(&self) -> Option<&Exposure>;
     fn is_harmless(&self) -> bool;
-    fn request(&self, range: Range) -> Request<'_>;
+    fn joins_ranges(&self, view: &View) -> bool;
+    /// The request for one range, or for `all_ranges` of a view unless that is empty.
+    fn request(&self, range: Range, all_ranges: &[Range]) -> Request<'_>;
 }
 
 /// The request for one range.
@@ -49,8 +51,13 @@ impl<Q: Question> AnyQuestion for Q {
         Question::is_harmless(self)
     }
 
-    fn request(&self, range: Range) -> Request<'_> {
-        let request = Question::request(self, range);
+    fn joins_ranges(&self, view: &View) -> bool {
+        Question::joins_ranges(self, view)
+    }
+
+    fn request(&self, range: Range, all_ranges: &[Range]) -> Request<'_> {
+        let request =
+            if all_ranges.is_empty() { Question::request(self, range) } else { self.joined_request(all_ranges) };
         Request {
             encoded: Encoded::of(&request),
             expected: self.expects(&request),

@@ -7,6 +7,7 @@ use beam_node::local::Local;
 use beam_node::local::wan::{Lab, Wan};
 use beam_rdf::convert::from_quad;
 use beam_testbed::TopologyBuilder;
+use beam_wire::Partitioning;
 use beam_wire::Role;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::query::Operator;
@@ -45,14 +46,19 @@ impl Cluster {
 
     /// With another cache than the default, or with other sizes than the tiny ones.
     pub fn with(partitions: usize, cache_mib: Option<u32>, sizes: Sizes) -> Cluster {
+        Cluster::of(Partitioning::new(partitions as u32, 0).unwrap(), cache_mib, sizes)
+    }
+
+    /// The same with any partitioning.
+    pub fn of(partitioning: Partitioning, cache_mib: Option<u32>, sizes: Sizes) -> Cluster {
         let datacenters = ["a", "b", "c"];
         let mut builder = TopologyBuilder::new(&datacenters)
             .everywhere("log", &[Role::Log, Role::Api])
             .with(|topology| topology.verdicts.slots_log2 = 12);
-        for i in 0..2 * partitions {
+        for i in 0..2 * partitioning.count() as usize {
             let roles: &[Role] = if i == 0 { &[Role::View, Role::Api] } else { &[Role::View] };
             let view = builder.node(&format!("view-{i}"), datacenters[i % 3], roles);
-            builder = view.partition(i as u32 / 2 + 1, partitions as u32);
+            builder = view.partition_of(i as u32 / 2 + 1, partitioning);
         }
         let (mut topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
         topology.view.cache_mib = cache_mib;

@@ -4,6 +4,7 @@ use crate::cluster::Cluster;
 use beam_client::Position;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::{difference, iri};
+use beam_wire::Partitioning;
 use beam_wire::env::{Size, Sizes};
 use oxrdf::{Dataset, GraphName, Literal, Quad, Term, Triple};
 use rand::rngs::StdRng;
@@ -100,9 +101,10 @@ fn generated_within(frame: &str, chance: &mut StdRng) -> String {
 
 #[test]
 fn queries_around_a_centre_give_the_results_of_the_oracle_also_with_frequent_objects() {
-    for (partitions, skew) in [(2, 0.0), (3, 0.5), (5, 0.4)] {
-        let mut chance = StdRng::seed_from_u64(partitions as u64);
-        let mut cluster = Cluster::start(partitions);
+    for (partitions, skew) in [("2", 0.0), ("3", 0.5), ("5", 0.4), ("2+2", 0.4)] {
+        let partitioning: Partitioning = partitions.parse().unwrap();
+        let mut chance = StdRng::seed_from_u64(partitioning.count().into());
+        let mut cluster = Cluster::of(partitioning, None, Sizes::tiny());
         let mut plans = String::new();
         for round in 0..2 {
             let facts = network(round, 40, skew);
@@ -189,4 +191,19 @@ fn views_send_finished_rows_and_a_rare_object_is_asked_of_its_owner() {
         summary.requests - summary.hedges
     };
     assert_eq!((110..120).map(requests).min(), Some(2), "one to count its facts, and one to read them");
+}
+
+#[test]
+fn a_view_with_several_ranges_gets_one_fragment() {
+    let requests = |partitioning: &str| {
+        let mut cluster = Cluster::of(partitioning.parse().unwrap(), None, Sizes::default());
+        cluster.replace(&network(1, 2000, 0.0));
+        let query = "SELECT (COUNT(*) AS ?n) { SELECT DISTINCT ?s ?o { ?s ?p ?o } }";
+        let ask = |_| {
+            let summary = cluster.runtime.block_on(cluster.client.query_all(query, cluster.position)).unwrap().summary;
+            summary.requests - summary.hedges
+        };
+        (0..10).map(ask).min()
+    };
+    assert_eq!(requests("3+1"), requests("4"));
 }

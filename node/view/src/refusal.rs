@@ -123,6 +123,9 @@ pub enum Refusal {
         /// The caller's layout.
         layout: u16,
     },
+    /// It is converting an earlier layout, or has no room for a cut.
+    #[error("this view cannot cut its files now: copy its rows instead")]
+    NoCut,
     /// It has no such file, or the file has no such block.
     #[error("this view does not have that block: ask for its image again")]
     NoBlock,
@@ -169,7 +172,7 @@ impl From<Refusal> for CallError {
             Overloaded { .. } => CallError::later(Code::Overloaded, OVERLOADED_MS, message),
             OtherEpoch { .. } => CallError::later(Code::WrongEpoch, EPOCH_MS, message),
             TooOld { .. } => CallError::never(Code::TooOld, message),
-            NoImage { .. } | NoBlock | RangesChanged | RangeNotHeld { .. } | TermNotHeld(_) => {
+            NoImage { .. } | NoCut | NoBlock | RangesChanged | RangeNotHeld { .. } | TermNotHeld(_) => {
                 CallError::never(Code::NotHere, message)
             }
             UnknownKind(_) => CallError::never(Code::UnknownKind, message),

@@ -1,4 +1,4 @@
-//! What a backup needs of views: their images, rows from one store into another, and a view that applies entries without a cluster.
+//! What a backup needs of views: their images and checkpoints, and a view that applies entries without a cluster.
 
 use crate::lifecycle::holdings::Holdings;
 use crate::lifecycle::instance::Instance;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use crate::bootstrap::image::{Description, describe, fetch_block};
-pub use crate::bootstrap::rollback::{copy_checkpoint, copy_range};
+pub use crate::bootstrap::rollback::copy_checkpoint;
 
 /// Whether an operator has changed the views in a node's view directory, so that they may differ from its topology.
 pub fn were_changed(directory: &Path) -> Result<bool, OpenError> {

@@ -64,6 +64,8 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ViewDrop => call::<view::ViewDrop>,
         Kind::ViewVerdicts => call::<view::ViewVerdicts>,
         Kind::ViewImage => call::<view::ViewImage>,
+        Kind::ViewCut => call::<view::ViewCut>,
+        Kind::ViewPackedCheckpoint => call::<view::ViewPackedCheckpoint>,
         Kind::ViewBlock => call::<view::ViewBlock>,
         Kind::ViewVerify => call::<view::ViewVerify>,
         Kind::ViewProblems => call::<view::ViewProblems>,

@@ -25,4 +25,4 @@ pub use process::Process;
 pub use processes::Processes;
 pub use sizes::SIZES_OF_REQUESTS;
 pub use skip::skip;
-pub use topology::{TopologyBuilder, name, partition, to_toml};
+pub use topology::{TopologyBuilder, name, partition, serves_of, to_toml};

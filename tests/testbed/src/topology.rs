@@ -1,8 +1,9 @@
 //! The one builder of topologies, and their text for processes.
 
 use anyhow::{Context, Result, ensure};
-use beam_control::partitions::{partition_count, partition_of};
+use beam_control::partitions::topology_lines;
 use beam_node::local::ports::free_address;
+use beam_wire::Partitioning;
 use beam_wire::message::view::Served;
 use beam_wire::topology::{Link, Node, Topology};
 use beam_wire::{Name, Range, Role, Space};
@@ -47,6 +48,12 @@ impl TopologyBuilder {
     /// Limits the view that was added last to partition `i` of `n`, counted from 1.
     pub fn partition(mut self, i: u32, n: u32) -> Self {
         self.0.nodes.last_mut().expect("a view was added").serves = partition(i, n);
+        self
+    }
+
+    /// Gives the last node a partition, counted from 1, of any partitioning.
+    pub fn partition_of(mut self, number: u32, partitioning: Partitioning) -> Self {
+        self.0.nodes.last_mut().expect("a view was added").serves = serves_of(number, partitioning);
         self
     }
 
@@ -107,6 +114,12 @@ pub fn partition(i: u32, n: u32) -> Vec<Served> {
     Space::ALL.map(|space| Served { space, range: Range::partition(i - 1, n) }).into()
 }
 
+/// All spaces of a partition, counted from 1, of any partitioning.
+pub fn serves_of(number: u32, partitioning: Partitioning) -> Vec<Served> {
+    let ranges = partitioning.ranges().swap_remove(number as usize - 1);
+    Space::ALL.iter().flat_map(|space| ranges.iter().map(|range| Served { space: *space, range: *range })).collect()
+}
+
 /// The content of a `topology.toml`.
 ///
 /// # Errors
@@ -153,10 +166,8 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
         writeln!(text, "roles = {}\naddress = \"{address}\"", list(roles))?;
         text += &optional("bind", bind.map(quoted));
         text += &optional("spare", node.is_spare().then_some(true));
-        if let Some(served) = serves.first() {
-            let n = partition_count(&served.range).context("a view holds a partition")?;
-            let i = partition_of(served.range, n).context("a view holds a partition")?;
-            writeln!(text, "partition = \"{}/{n}\"", i + 1)?;
+        if !serves.is_empty() {
+            writeln!(text, "{}", topology_lines(serves).context("a view holds partitions")?)?;
         }
     }
     ensure!(

@@ -9,7 +9,7 @@ use beam_control::verify::verify;
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::view::RemoteViews;
-use beam_testbed::{TopologyBuilder, eventually, name, partition};
+use beam_testbed::{TopologyBuilder, eventually, name, partition, serves_of};
 use beam_tests::checked::{Checked, Outcome};
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
@@ -201,7 +201,7 @@ fn by_command(seed: u64) -> Result<Outcome> {
         let calm = traffic.take_gap();
 
         let mut killer = ViewKiller::new(&nodes);
-        let (five, four) = (Layout { partitions: 5, replicas: 2 }, Layout { partitions: 4, replicas: 2 });
+        let (five, four) = (Layout { partitions: "5".parse()?, replicas: 2 }, Layout { partitions: "4".parse()?, replicas: 2 });
         {
             let mut command = Box::pin(carry_out(&nodes, five));
             loop {
@@ -260,6 +260,43 @@ fn repartition_by_command_under_load_and_faults() {
     }
 }
 
+/// A node joins with an added partition, and the others give up its share. Only the new nodes copy over the network.
+#[test]
+fn an_added_partition_is_cut_from_the_others_under_load() {
+    let story = |world| async move {
+        let mut cluster = SimCluster::start(world, LOSS, |topology| partition_into(topology, 3)).await?;
+        let env = cluster.env();
+        let clients = cluster.clients(PATIENCE).await?;
+        let nodes = operator(&mut cluster).await?;
+        let traffic = Checked::start(&env, &clients);
+        env.sleep(Duration::from_secs(4)).await;
+        truncate_log(&mut cluster, &clients).await?;
+
+        let partitions = "3+1".parse()?;
+        let like = cluster.topology.node(&name("view-va-1a")).context("a view")?.clone();
+        for (datacenter, letter) in [("va", "a"), ("va", "b"), ("or", "a"), ("or", "b")] {
+            let node = name(&format!("view-{datacenter}-4{letter}"));
+            let serves = serves_of(4, partitions);
+            cluster.join_node(Node { name: node, datacenter: name(datacenter), serves, ..like.clone() }, LOSS).await?;
+        }
+        let survey = async || Ok(nodes.survey().await);
+        let all_respond = |seen: &Vec<NodeReport>| seen.iter().filter(|node| node.views.is_ok()).count() == 16;
+        eventually("the new nodes respond").within(PATIENCE).every_ms(500).sees(survey, all_respond).await?;
+        carry_out(&nodes, Layout { partitions, replicas: 2 }).await?;
+
+        for node in nodes.survey().await {
+            let number = node.node.as_str()["view-va-".len()..][..1].parse()?;
+            let views = node.views.map_err(anyhow::Error::msg)?.instances;
+            let held = Vec::from_iter(views.iter().map(|view| view.status.serves.clone()));
+            ensure!(held == [serves_of(number, partitions)], "{} holds {held:?}", node.node);
+        }
+        traffic.wait_for_reads(CALLS).await?;
+        traffic.stop().await?;
+        all_agree(&nodes, &name("va"), 16).await
+    };
+    with_large_stack(move || SimWorld::run(1, story));
+}
+
 /// How two operators overlap.
 #[derive(Clone, Copy, Debug)]
 enum Apart {
@@ -277,7 +314,8 @@ fn two_operators(seed: u64, apart: Apart) -> Result<()> {
         let env = cluster.env();
         cluster.clients(PATIENCE).await?;
         let (one, other) = (operator(&mut cluster).await?, operator(&mut cluster).await?);
-        let (three, four) = (Layout { partitions: 3, replicas: 2 }, Layout { partitions: 4, replicas: 2 });
+        let (three, four) =
+            (Layout { partitions: "3".parse()?, replicas: 2 }, Layout { partitions: "4".parse()?, replicas: 2 });
         if let Apart::BothExist = apart {
             for wanted in [three, four] {
                 hold_all(&one, &accepted_plan(&one, wanted).await?).await?;
@@ -319,7 +357,7 @@ fn two_operators_with_the_same_target_both_succeed() {
             let mut cluster = SimCluster::start(world, 0.0, |topology| partition_into(topology, 2)).await?;
             cluster.clients(PATIENCE).await?;
             let (one, other) = (operator(&mut cluster).await?, operator(&mut cluster).await?);
-            let three = Layout { partitions: 3, replicas: 2 };
+            let three = Layout { partitions: "3".parse()?, replicas: 2 };
             let later = async {
                 other.env.sleep(Duration::from_millis(300)).await;
                 carry_out(&other, three).await

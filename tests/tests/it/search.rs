@@ -52,7 +52,7 @@ fn scores_stay_the_same_through_restarts_copies_and_a_repartitioning() {
                 cluster.start_node(&view).await?;
                 ensure!(search_in_index(&client).await? == scanned, "with {view}");
             }
-            carry_out(&operator(&mut cluster).await?, Layout { partitions: 1, replicas: 2 }).await?;
+            carry_out(&operator(&mut cluster).await?, Layout { partitions: "1".parse()?, replicas: 2 }).await?;
             ensure!(search_in_index(&client).await? == scanned);
             Ok(())
         })

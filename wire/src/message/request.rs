@@ -246,6 +246,8 @@ options! {
         1 required centre: Option<String>,
         /// The text is a whole SELECT, which the view evaluates with all its modifiers. No row is undecided.
         2 required is_select: bool,
+        /// Unless this is empty, it has all ranges of the view, and the fragment is for all of them instead of its one range.
+        3 required ranges: Vec<Range>,
     }
 }
 

@@ -1,11 +1,12 @@
 //! Calls that views answer.
 //!
 //! This file has the calls that queries and transactions make: look-ups by batches of keys at an exact version, term texts,
-//! verdicts and counts, and the status of a view. `view/{copy,image}.rs` have the bootstrap of a new replica, `view/instances.rs` the
+//! verdicts and counts, and the status of a view. `view/{copy,cut,image}.rs` have the bootstrap of a new replica, `view/instances.rs` the
 //! views of a node, `view/problems.rs` why they have stopped applying, and `view/verify.rs` the comparison of replicas.
 
 mod changes;
 mod copy;
+mod cut;
 mod erase;
 mod image;
 mod instances;
@@ -15,6 +16,7 @@ mod verify;
 
 pub use changes::*;
 pub use copy::*;
+pub use cut::*;
 pub use erase::*;
 pub use image::*;
 pub use instances::*;

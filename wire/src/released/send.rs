@@ -154,7 +154,9 @@ fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvalua
 
 fn fragment(request: FragmentRequest) -> Option<Translated> {
     let FragmentRequest { at, range, fragment, query, memory_bytes, wanted, options } = request;
-    let PartialOptions { centre: None, is_select: false } = options else { return None };
+    if options != PartialOptions::default() {
+        return None;
+    }
     let piece = ViewPieceOf { piece: ViewPiece { at, range, piece: fragment }, query, memory_bytes };
     Some(Translated::with_replies(ViewFragment { piece, options: wanted }, |rows| [FragmentReply::Rows(rows)]))
 }

@@ -235,7 +235,7 @@ fn each_fault_is_reported_with_its_position() {
         ),
         (
             small("") + node + "partition = \"1/9999\"",
-            "t.toml:18:13: `partition`: invalid partition \"1/9999\": the maximum is 4096 partitions",
+            "t.toml:18:13: `partition`: invalid partition \"1/9999\": choose 1 to 4096 partitions",
         ),
         (
             small("") + node + "partition = [\"1/2\", 2]",

@@ -69,7 +69,8 @@ pub fn add(samples: &mut Samples) {
 
     let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
     let ViewPieceOf { piece, query, memory_bytes } = piece;
-    let options = PartialOptions { centre: Some("v3".into()), is_select: true };
+    let options =
+        PartialOptions { centre: Some("v3".into()), is_select: true, ranges: vec![beam_wire::Range::partition(1, 4)] };
     let wanted = Default::default();
     request(
         samples,

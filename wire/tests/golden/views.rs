@@ -106,6 +106,21 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("end", ImageChunk::End { progress: "progress".into() });
             names::<ViewImage>(kind)
         }
+        Kind::ViewCut => {
+            let serves = vec![Served { space: Space::Term, range: Range::ALL }];
+            let wanted = vec![Served { space: Space::Term, range: Range::partition(0, 2) }];
+            samples.add("one", ViewCut { serves, layout: 4, at: version(), wanted: wanted.clone(), receiver: wanted });
+            samples.add("working", CutChunk::Working(700));
+            samples.add("segment", CutChunk::Segment(FileHashes { bytes: 5, block_bytes: 512, blocks: vec![1] }));
+            let summary =
+                CutSummary { oldest: LogIndex(9), frequent: vec![[id("o"), id("p")]], text_indexes: Vec::new() };
+            samples.add("end", CutChunk::End(summary));
+            names::<ViewCut>(kind)
+        }
+        Kind::ViewPackedCheckpoint => {
+            samples.add("one", ViewPackedCheckpoint { epoch: Some(Epoch(3)) });
+            names::<ViewPackedCheckpoint>(kind)
+        }
         Kind::ViewBlock => {
             let file = FileHashes { bytes: 5, block_bytes: 512, blocks: vec![1] }.id();
             let serves = vec![Served { space: Space::Term, range: Range::ALL }];

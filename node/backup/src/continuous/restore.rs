@@ -23,8 +23,8 @@ use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;
 use beam_remote::copy::target::{self, wait_for_room};
-use beam_view::restore::{copy_checkpoint, copy_range};
-use beam_view::storage::{Download, Image, OpenError, StorageError, Store, StoreOptions};
+use beam_view::restore::copy_checkpoint;
+use beam_view::storage::{CutOrder, Download, HeldRanges, Image, OpenError, StorageError, Store, StoreOptions};
 use beam_view::{ViewError, ViewOptions};
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
@@ -167,7 +167,7 @@ impl ViewTarget {
 
 /// Fills an empty view from a base. If it is interrupted, the view stays empty, and the next attempt fetches only what is missing.
 ///
-/// A view with the ranges of an image gets its files. Any other is made of the rows of the images that have its ranges.
+/// A view with the ranges of an image gets its files. Any other is cut from the images that have its ranges.
 pub async fn restore_view(env: &Env, bucket: &Bucket, base: &BaseName, target: &ViewTarget) -> Result<()> {
     let manifest = Manifest::read(env, bucket, base, BASES).await?;
     let filling = async {
@@ -268,7 +268,7 @@ async fn fetch_part(
     }
 }
 
-/// Fills a view with rows. It fetches one image at a time, the oldest first, and reads all of them at the version of that one.
+/// Fills a view with cuts. It fetches one image at a time, the oldest first, and reads all of them at the version of that one.
 async fn repartition(
     env: &Env,
     bucket: &Bucket,
@@ -297,9 +297,12 @@ async fn repartition(
             let (from, into) = (image.clone(), store.clone());
             env.blocking(move || copy_checkpoint(&from, &into, at)).await?;
         }
-        for (_, served) in pieces.iter().filter(|(of, _)| *of == holder) {
-            copy_range(env, &image, &store, *served, at, drop).await?;
-        }
+
+        let wanted = Vec::from_iter(pieces.iter().filter(|(of, _)| *of == holder).map(|(_, served)| *served));
+        let order = CutOrder { at, wanted: HeldRanges::new(&wanted), receiver: store.held().clone() };
+        wait_for_room(env, || target::Target::has_room(&store)).await;
+        let into = store.clone();
+        env.blocking_aside(move || into.add_cut_of(&image.snapshot(), &order)).await?;
     }
     remove(env, &directory).await?;
     let at = Version { epoch: base.version.epoch, index: at };

@@ -1,10 +1,10 @@
 //! What restores the second replica of a range.
 
 use super::replicas::{PlannedView, RangeReplicas, ViewReport};
-use crate::partitions::{differ, partition_count};
+use crate::partitions::{differ, partition_count, prevailing};
 use beam_wire::message::view::{Served, ViewState};
 use beam_wire::space::overlay;
-use beam_wire::{LogIndex, Name, Range, Space};
+use beam_wire::{LogIndex, Name, Partitioning, Range, Space};
 use std::collections::BTreeSet;
 
 /// What an operator does about a missing replica.
@@ -14,8 +14,8 @@ pub enum Remedy {
     Wait(Vec<Name>),
     /// Start these nodes: they do not respond, and hold the range or may hold it.
     Start(Vec<Name>),
-    /// Run `beam views repartition` with this number: the nodes that respond hold other ranges than they should.
-    Repartition(u32),
+    /// Run `beam views repartition` with this partitioning: the nodes that respond hold other ranges than they should.
+    Repartition(Partitioning),
     /// Add a node like this one.
     Add(PlannedView),
     /// Restore a backup, or start a node whose disk still has the data: the log was truncated, and no view has it.
@@ -87,22 +87,35 @@ fn new_view(
     let name = |n: u32| Name::new(format!("view-{datacenter}-{n}")).or_else(|_| Name::new(format!("view-{n}")));
     let mut free = (1..).filter_map(|n| name(n).ok()).filter(|name| !taken.contains(name.as_str()));
     let node = free.next().expect("there are more numbers than nodes");
-    let serves = spaces.into_iter().map(|space| Served { space, range: new_range }).collect();
+    let ranges = added_partition_with(reports, datacenter, range).unwrap_or(vec![new_range]);
+    let serves =
+        spaces.iter().flat_map(|space| ranges.iter().map(|range| Served { space: *space, range: *range })).collect();
     PlannedView { node, datacenter: datacenter.clone(), serves }
 }
 
-/// The number of partitions after a repartitioning that the topology does not show yet: that of most views that differ from the topology.
+/// The ranges of the partition that has a range, if the views of a datacenter have added partitions.
+fn added_partition_with(reports: &[ViewReport<'_>], datacenter: &Name, range: &RangeReplicas) -> Option<Vec<Range>> {
+    let here = reports.iter().filter(|view| view.datacenter == datacenter);
+    let partitioning =
+        prevailing(here.map(|view| &view.status.serves[..]), |_| ()).filter(|found| found.added() > 0)?;
+    let has_range = |own: &Range| own.intersect(&range.range) == Some(range.range);
+    partitioning.ranges().into_iter().find(|ranges| ranges.iter().any(has_range))
+}
+
+/// The partitioning after a repartitioning that the topology does not show yet: that of most views that differ from the topology.
 /// None if no view differs.
-pub(super) fn repartitioned(planned: &[PlannedView], reports: &[ViewReport<'_>], datacenter: &Name) -> Option<u32> {
+pub(super) fn repartitioned(
+    planned: &[PlannedView],
+    reports: &[ViewReport<'_>],
+    datacenter: &Name,
+) -> Option<Partitioning> {
     let differs = |view: &&ViewReport<'_>| {
         let in_topology = planned.iter().find(|planned| planned.node == *view.node);
         // A spare takes over the partitions that there are.
         in_topology.is_some_and(|planned| !planned.serves.is_empty() && differ(&view.status.serves, &planned.serves))
     };
     let here = reports.iter().filter(|view| view.datacenter == datacenter && view.status.state != ViewState::Draining);
-    let ranges = here.filter(differs).flat_map(|view| &view.status.serves);
-    let counts: Vec<u32> = ranges.filter_map(|served| partition_count(&served.range)).collect();
-    counts.iter().copied().max_by_key(|count| (counts.iter().filter(|other| *other == count).count(), *count))
+    prevailing(here.filter(differs).map(|view| &view.status.serves[..]), |_| ())
 }
 
 /// Whether the log no longer starts with its first entry: then no view can be rebuilt from the log alone.

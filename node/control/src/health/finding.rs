@@ -328,7 +328,7 @@ pub enum Remedy {
         lines: String,
     },
     /// Run `beam views repartition` with this number, unless it is running: a node has views of two partitionings.
-    FinishRepartition(u32),
+    FinishRepartition(beam_wire::Partitioning),
     /// Free space on the disk of a log node.
     FreeDisk(Name),
     /// Allow leaders in a datacenter again, when its maintenance is over.

@@ -167,7 +167,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::RepairLogDisk(node) => json!({ "kind": "repair_log_disk", "node": node.as_str() }),
         Remedy::PassEntry { nodes, index } => json!({ "kind": "pass_entry", "nodes": names(nodes), "index": index.0 }),
         Remedy::Replicas(coverage::Remedy::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
-            json!({ "kind": "repartition", "partitions": partitions })
+            json!({ "kind": "repartition", "partitions": partitions.count(), "partitioning": partitions.to_string() })
         }
         Remedy::Replicas(coverage::Remedy::Add(view)) => json!({
             "kind": "add_view", "node": view.node.as_str(), "datacenter": view.datacenter.as_str(),

@@ -3,12 +3,12 @@
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Remedy, Severity};
 use crate::coverage::{self, Gap, Newest, PlannedView, RangeReplicas, Spare, ViewReport};
-use crate::partitions::{differ, partition_count, topology_lines};
+use crate::partitions::{differ, prevailing, topology_lines};
+use beam_wire::Partitioning;
 use beam_wire::message::health::Pace;
 use beam_wire::message::view::{Served, ViewProblem, ViewState, ViewStatusReply};
 use beam_wire::topology::Node;
 use beam_wire::{LogIndex, Name};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// What is known of the views.
 pub(super) struct Views<'a> {
@@ -244,19 +244,11 @@ impl<'a> Views<'a> {
         Some(Finding::degraded(Cause::TopologyOutdated { node, holds, topology: planned.serves.clone() }, remedy))
     }
 
-    /// The number of partitions that most nodes in the datacenter of this one have. In a tie, the one of its topology is the old one.
-    fn prevailing_partitions(&self, planned: &PlannedView) -> Option<u32> {
-        let count = |served: &Served| partition_count(&served.range);
-        let mut nodes_by_count: BTreeMap<u32, BTreeSet<&Name>> = BTreeMap::new();
-        for view in self.staying().filter(|view| *view.datacenter == planned.datacenter) {
-            for partitions in view.status.serves.iter().filter_map(count) {
-                nodes_by_count.entry(partitions).or_default().insert(view.node);
-            }
-        }
-        let old = planned.serves.first().and_then(count);
-        let prevailing =
-            nodes_by_count.iter().max_by_key(|(partitions, nodes)| (nodes.len(), Some(**partitions) != old));
-        prevailing.map(|(partitions, _)| *partitions)
+    /// The partitioning that most views in the datacenter of this node have. In a tie, the one of its topology is the old one.
+    fn prevailing_partitions(&self, planned: &PlannedView) -> Option<Partitioning> {
+        let old = prevailing([&planned.serves[..]].into_iter(), |_| ());
+        let here = self.staying().filter(|view| *view.datacenter == planned.datacenter);
+        prevailing(here.map(|view| &view.status.serves[..]), |found| Some(found) != old)
     }
 
     /// The views that respond, and are not about to be deleted.

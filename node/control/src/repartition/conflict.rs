@@ -8,9 +8,8 @@
 //! drains all its views first, and comes back with the same. Another repartitioning into the same number of partitions may run
 //! beside this one, as long as it does not delete what this plan wants.
 
-use super::plan::{Layout, Target};
+use super::plan::{Layout, Target, partitions_of};
 use super::report::{NodeReport, sorted};
-use crate::partitions::partition_of;
 use beam_wire::Name;
 use beam_wire::message::view::{Instance, Served, ViewState};
 use std::collections::BTreeMap;
@@ -94,8 +93,7 @@ impl Known {
     }
 
     fn conflict(&self, now: &Known, target: &Target, layout: Layout) -> Option<Conflict> {
-        let is_of_layout =
-            |serves: &[Served]| serves.iter().all(|s| partition_of(s.range, layout.partitions).is_some());
+        let is_of_layout = |serves: &[Served]| partitions_of(serves, layout.partitions).is_some();
         let is_foreign = |number: &u64, serves: &Vec<Served>| {
             *number != 0 && self.views.get(number) != Some(serves) && !is_of_layout(serves)
         };

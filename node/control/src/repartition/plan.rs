@@ -3,17 +3,16 @@
 //! A plan depends only on what the nodes report now: views of the new layout that an earlier attempt has made stay where they are.
 
 use super::report::{NodeReport, missing_replicas, sorted};
-use crate::partitions::partition_of;
 use beam_wire::message::view::{Instance, Served, ViewState};
-use beam_wire::{Name, Range, Space};
+use beam_wire::{Name, Partitioning, Range, Space};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is asked for.
 #[derive(Clone, Copy, Debug)]
 pub struct Layout {
-    /// The number of partitions.
-    pub partitions: u32,
+    /// The partitions.
+    pub partitions: Partitioning,
     /// The number of nodes in each datacenter that hold each partition.
     pub replicas: u32,
 }
@@ -97,11 +96,8 @@ pub enum Refused {
 /// Why there is no plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Impossible {
-    /// There must be 1 to `partitions_max` partitions, and at least one replica.
-    OutOfBounds {
-        /// The largest number of partitions.
-        partitions_max: u32,
-    },
+    /// There must be at least one replica.
+    NoReplica,
     /// No node with views responds.
     NoNode,
     /// A datacenter has fewer nodes than replicas are asked for.
@@ -115,18 +111,15 @@ pub enum Impossible {
     },
 }
 
-/// With more, each query would ask more views than a datacenter has servers.
-const PARTITIONS_MAX: u32 = 4096;
-
 /// A sixteen-thousandth of all points: partitions of nearly the same length count as equal.
 const OVERLAP_UNIT: u128 = 1 << 50;
 
 /// Plans a layout.
 pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
     let mut plan = Plan::default();
-    let Layout { partitions, replicas } = layout;
-    if !(1..=PARTITIONS_MAX).contains(&partitions) || replicas == 0 {
-        return Plan { impossible: Some(Impossible::OutOfBounds { partitions_max: PARTITIONS_MAX }), ..plan };
+    let replicas = layout.replicas;
+    if replicas == 0 {
+        return Plan { impossible: Some(Impossible::NoReplica), ..plan };
     }
     for node in reports {
         if let Err(error) = &node.views {
@@ -211,14 +204,16 @@ pub(super) fn old_views<'a>(
 /// The partitions of each node, in the order of the nodes: each partition has as many replicas as asked for, and each node at least one
 /// partition. Existing views of the layout stay; other partitions go to the node that has most of their data.
 fn assign(layout: Layout, nodes: &[&NodeReport]) -> Vec<BTreeSet<u32>> {
-    let Layout { partitions, replicas } = layout;
-    let mut assigned: Vec<BTreeSet<u32>> = nodes.iter().map(|node| held_partitions(node, partitions)).collect();
+    let (partitions, replicas) = (layout.partitions.count(), layout.replicas);
+    let ranges = layout.partitions.ranges();
+    let mut assigned: Vec<BTreeSet<u32>> = nodes.iter().map(|node| held_partitions(node, layout.partitions)).collect();
     let was_kept: Vec<bool> = assigned.iter().map(|assigned| !assigned.is_empty()).collect();
     let load_max = (partitions as usize * replicas as usize).div_ceil(nodes.len());
     let held: Vec<Vec<Range>> = nodes.iter().map(|node| node.ranges()).collect();
     let overlap = |node: usize, partition: u32| -> u128 {
-        let range = Range::partition(partition, partitions);
-        let common: u128 = held[node].iter().filter_map(|held| held.intersect(&range)).map(points).sum();
+        let common_with =
+            |range: &Range| held[node].iter().filter_map(|held| held.intersect(range)).map(points).sum::<u128>();
+        let common: u128 = ranges[partition as usize].iter().map(common_with).sum();
         // Equal partitions differ by a point or two.
         (common + OVERLAP_UNIT / 2) / OVERLAP_UNIT
     };
@@ -246,23 +241,27 @@ fn assign(layout: Layout, nodes: &[&NodeReport]) -> Vec<BTreeSet<u32>> {
 }
 
 /// The partitions that a node has already in a view of this layout.
-fn held_partitions(node: &NodeReport, partitions: u32) -> BTreeSet<u32> {
+fn held_partitions(node: &NodeReport, partitions: Partitioning) -> BTreeSet<u32> {
     let spaces = node.spaces();
     let of_layout = |serves: &[Served]| {
-        let held: Option<BTreeSet<u32>> = serves.iter().map(|served| partition_of(served.range, partitions)).collect();
+        let held = partitions_of(serves, partitions);
         held.filter(|held| ranges_of(&spaces, held, partitions) == sorted(serves))
     };
     let staying = node.statuses().filter(|view| view.state != ViewState::Draining);
     staying.filter_map(|view| of_layout(&view.serves)).max_by_key(BTreeSet::len).unwrap_or_default()
 }
 
-/// Some of `n` partitions as ranges of each space.
-pub(super) fn ranges_of(spaces: &[Space], partitions: &BTreeSet<u32>, n: u32) -> Vec<Served> {
-    let of = |space: &Space| {
-        let space = *space;
-        partitions.iter().map(move |partition| Served { space, range: Range::partition(*partition, n) })
-    };
-    sorted(&spaces.iter().flat_map(of).collect::<Vec<_>>())
+/// The partitions that have exactly the ranges of a view, in whichever spaces; none if there are no such partitions.
+pub(super) fn partitions_of(serves: &[Served], partitioning: Partitioning) -> Option<BTreeSet<u32>> {
+    let ranges = BTreeSet::from_iter(serves.iter().map(|served| served.range));
+    partitioning.partitions_with(&Vec::from_iter(ranges)).map(BTreeSet::from_iter)
+}
+
+/// Some partitions as ranges of each space.
+pub(super) fn ranges_of(spaces: &[Space], partitions: &BTreeSet<u32>, partitioning: Partitioning) -> Vec<Served> {
+    let all = partitioning.ranges();
+    let ranges = partitions.iter().flat_map(|partition| &all[*partition as usize]);
+    sorted(&Vec::from_iter(ranges.flat_map(|range| spaces.iter().map(|space| Served { space: *space, range: *range }))))
 }
 
 fn points(range: Range) -> u128 {

@@ -30,14 +30,14 @@ fn node(node: &str, instances: Vec<Instance>) -> NodeReport {
 /// Nodes v10, v11 … with one of `n` partitions each, and `replicas` replicas of each partition.
 fn nodes(n: u32, replicas: u32) -> Vec<NodeReport> {
     let one = |i: u32| {
-        let serves = ranges_of(&Space::ALL, &[i % n].into(), n);
+        let serves = ranges_of(&Space::ALL, &[i % n].into(), into(n).partitions);
         node(&format!("v{}", i + 10), vec![view(0, serves, ViewState::Serving)])
     };
     (0..n * replicas).map(one).collect()
 }
 
 fn into(partitions: u32) -> Layout {
-    Layout { partitions, replicas: 2 }
+    Layout { partitions: beam_wire::Partitioning::new(partitions, 0).unwrap(), replicas: 2 }
 }
 
 /// Views are written as `NUMBER@PARTITION`, followed by their state unless they serve: `0@1/2 1@2/5.draining`.
@@ -88,7 +88,7 @@ enum Command {
     },
     /// Plans a layout, and shows the plan.
     Plan {
-        partitions: u32,
+        partitions: String,
         #[arg(key)]
         replicas: Option<u32>,
     },
@@ -154,7 +154,11 @@ impl goldenscript::Runner for Story {
                 view.status.committed = committed.map_or(view.status.committed, LogIndex);
             }
             Command::Plan { partitions, replicas } => {
-                let layout = Layout { partitions: *partitions, replicas: replicas.unwrap_or(2) };
+                let partitions = match partitions.parse() {
+                    Ok(partitions) => partitions,
+                    Err(invalid) => return Ok(format!("impossible: {invalid}\n")),
+                };
+                let layout = Layout { partitions, replicas: replicas.unwrap_or(2) };
                 let plan = plan(layout, &self.nodes);
                 self.conflicts = Some(ConflictDetector::new(layout, &plan.targets));
                 (self.layout, self.targets) = (Some(layout), plan.targets.clone());
@@ -202,7 +206,7 @@ impl goldenscript::Runner for Story {
                 self.look(views)?;
                 let mut targets = plan(into(5), &self.nodes).targets;
                 targets.retain(|target| target.node == name("v11"));
-                targets[0].serves = ranges_of(&Space::ALL, &[1].into(), 5);
+                targets[0].serves = ranges_of(&Space::ALL, &[1].into(), into(5).partitions);
                 self.conflicts = Some(ConflictDetector::new(into(5), &targets));
                 self.targets = targets;
             }

@@ -41,9 +41,7 @@ impl fmt::Display for Refused {
 impl fmt::Display for Impossible {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Impossible::OutOfBounds { partitions_max } => {
-                write!(f, "choose 1 to {partitions_max} partitions, and at least 1 replica")
-            }
+            Impossible::NoReplica => write!(f, "choose at least 1 replica"),
             Impossible::NoNode => write!(f, "no node with views responds"),
             Impossible::TooFewNodes { datacenter, nodes, replicas } => write!(
                 f,

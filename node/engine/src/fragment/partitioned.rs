@@ -136,7 +136,7 @@ impl Partitioned {
             counted: false,
         };
         let centre = (!self.incoming.is_empty()).then(|| name(self.centre_number));
-        let options = PartialOptions { centre, is_select: true };
+        let options = PartialOptions { centre, is_select: true, ..PartialOptions::default() };
         Fragment { piece, wanted: Default::default(), options, centres: Centres::All }
     }
 }

@@ -244,7 +244,7 @@ impl<'a> Star<'a> {
             Slot::Var(var) => keys.columns.iter().position(|(own, _)| *own == var).map_or(Centres::All, Centres::Given),
         };
         let centre = self.centre().var().filter(|_| self.has_incoming).map(name);
-        Ok(Fragment { piece, wanted, options: PartialOptions { centre, is_select: false }, centres })
+        Ok(Fragment { piece, wanted, options: PartialOptions { centre, ..PartialOptions::default() }, centres })
     }
 }
 

@@ -24,6 +24,9 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The hashes of pieces with filters that views have run without harm. Others go to two views at a time.
 pub struct HarmlessPieces(pub(super) Cache<u64, ()>);
 
+/// The tag of `PartialOptions::ranges`.
+const RANGES_OPTION: u16 = 3;
+
 /// More than the different filters of an application.
 const HARMLESS_MAX: usize = 4096;
 
@@ -173,6 +176,33 @@ impl Rows<'_> {
         Ok(())
     }
 
+    /// The piece with the keys whose centres are in some ranges.
+    fn piece_for(&self, ranges: &[Range]) -> Piece {
+        let mut piece = self.fragment.piece.clone();
+        if !self.points.is_empty() {
+            let width = size_of::<TermId>() * piece.given.len();
+            let mut keys = Vec::with_capacity(piece.keys.len());
+            piece.numbers.retain(|row| ranges.iter().any(|range| range.contains(self.points[*row as usize])));
+            piece.numbers.iter().for_each(|row| keys.extend_from_slice(&piece.keys[*row as usize * width..][..width]));
+            piece.keys = keys.into();
+        }
+        piece
+    }
+
+    fn request_with(&self, range: Range, piece: Piece) -> FragmentRequest {
+        // A validation has no text of a client, so the fragment stands for itself.
+        let query = self.source.exposure.map_or_else(|| query_text(&piece.sparql), |exposure| exposure.query.clone());
+        FragmentRequest {
+            at: self.source.at,
+            range,
+            fragment: piece,
+            query,
+            memory_bytes: self.source.memory_bytes_max as u64,
+            wanted: self.fragment.wanted.clone(),
+            options: self.fragment.options.clone(),
+        }
+    }
+
     fn has_done_no_harm(&self) {
         if let Some(hash) = self.filtered.filter(|_| !self.is_harmless()) {
             self.source.harmless.0.insert(hash, ());
@@ -209,32 +239,24 @@ impl Question for Rows<'_> {
         self.replies_max.saturating_add(self.served.len())
     }
 
+    fn joins_ranges(&self, view: &View) -> bool {
+        view.record.support().has_option(Kind::ViewPartial, RANGES_OPTION)
+    }
+
+    fn joined_request(&self, ranges: &[Range]) -> FragmentRequest {
+        let mut request = self.request_with(ranges[0], self.piece_for(ranges));
+        request.options.ranges = ranges.to_vec();
+        request
+    }
+
     fn request(&self, range: Range) -> FragmentRequest {
-        let mut piece = self.fragment.piece.clone();
-        if !self.points.is_empty() {
-            let width = size_of::<TermId>() * piece.given.len();
-            let mut keys = Vec::with_capacity(piece.keys.len());
-            piece.numbers.retain(|row| range.contains(self.points[*row as usize]));
-            piece.numbers.iter().for_each(|row| keys.extend_from_slice(&piece.keys[*row as usize * width..][..width]));
-            piece.keys = keys.into();
-        }
+        let piece = self.piece_for(&[range]);
         // Keys select their subjects by themselves, and a view that is asked for all that it holds need not test any point.
         let around =
             self.served.iter().copied().filter(|served| served.first <= range.first && range.last <= served.last);
         let common = around.reduce(|a, b| Range { first: a.first.max(b.first), last: a.last.min(b.last) });
         let range = if self.points.is_empty() { range } else { common.unwrap_or(range) };
-
-        // A validation has no text of a client, so the fragment stands for itself.
-        let query = self.source.exposure.map_or_else(|| query_text(&piece.sparql), |exposure| exposure.query.clone());
-        FragmentRequest {
-            at: self.source.at,
-            range,
-            fragment: piece,
-            query,
-            memory_bytes: self.source.memory_bytes_max as u64,
-            wanted: self.fragment.wanted.clone(),
-            options: self.fragment.options.clone(),
-        }
+        self.request_with(range, piece)
     }
 
     fn take(&self, _: &FragmentRequest, reply: FragmentReply) -> Result<Vec<Spooled>, CallError> {

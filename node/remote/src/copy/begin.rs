@@ -6,11 +6,15 @@ use super::progress::{Unfinished, Unit};
 use super::replicas::{hold_all, parts, usable, with_checkpoint};
 use super::target::Target;
 use crate::view::{Asking, View, Views};
+use beam_segments::Packed;
 use beam_wire::env::Env;
-use beam_wire::message::view::{CheckpointChunk, Served, ViewCheckpoint};
-use beam_wire::{CallError, Code, LogIndex, Version};
+use beam_wire::message::Kind;
+use beam_wire::message::view::{CheckpointChunk, Served, ViewCheckpoint, ViewPackedCheckpoint};
+use beam_wire::{CallError, Code, LogIndex, Name, Version};
 use futures::StreamExt;
+use futures::stream::BoxStream;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Checkpoint pieces are written in batches of this size, in bytes.
 const WRITE_BYTES: usize = 4 << 20;
@@ -22,6 +26,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(10);
 /// Waits for replicas to copy from, copies the verdict checkpoint of one, and saves the list of ranges to copy.
 pub async fn begin<T: Target>(
     env: &Env,
+    node: &Name,
     views: &impl Views,
     target: &T,
     serves: &[Served],
@@ -30,8 +35,10 @@ pub async fn begin<T: Target>(
     let (mut report_at, mut failed, until) = (env.now(), None, env.now() + NO_REPLICAS_MAX);
     loop {
         let usable = usable(&views.table(), first);
-        let rank =
-            |view: &&View| (Some(&view.node) != failed.as_ref(), view.home, view.status.checkpoint, view.node.clone());
+        let rank = |view: &&View| {
+            let has_failed = Some(&view.node) == failed.as_ref();
+            (!has_failed, view.home, view.status.checkpoint, view.node == *node, view.node.clone())
+        };
         let source = with_checkpoint(&usable, first).max_by_key(rank);
         let complete = hold_all(&usable, serves);
         if let Some(source) = source.filter(|_| complete) {
@@ -80,8 +87,7 @@ pub async fn take_checkpoint<T: Target>(
 ) -> Result<Result<Version, CallError>, T::Error> {
     let clean = target.clone();
     env.blocking(move || clean.remove_checkpoint()).await?;
-    let request = ViewCheckpoint { epoch: source.status.epoch };
-    let mut chunks = views.call(source, Asking::Copy, request, env.now() + CHECKPOINT_WITHIN);
+    let mut chunks = checkpoint_chunks(views, source, env.now() + CHECKPOINT_WITHIN);
     let (mut at, mut pieces, mut bytes) = (None, Vec::new(), 0);
     loop {
         let chunk = match env.timeout(SILENCE_MAX, chunks.next()).await {
@@ -108,4 +114,26 @@ pub async fn take_checkpoint<T: Target>(
             return Ok(at.ok_or_else(|| CallError::elsewhere(Code::Internal, "it has no checkpoint")));
         }
     }
+}
+
+/// Asks for a checkpoint. Packed pieces take a fifth of the bytes on the network, but views of older releases send none.
+fn checkpoint_chunks(
+    views: &impl Views,
+    source: &View,
+    deadline: Instant,
+) -> BoxStream<'static, Result<CheckpointChunk, CallError>> {
+    let epoch = source.status.epoch;
+    if !source.supports(Kind::ViewPackedCheckpoint) {
+        return views.call(source, Asking::Copy, ViewCheckpoint { epoch }, deadline);
+    }
+    let chunks = views.call(source, Asking::Copy, ViewPackedCheckpoint { epoch }, deadline);
+    chunks.map(|chunk| unpacked(chunk?)).boxed()
+}
+
+fn unpacked(mut chunk: CheckpointChunk) -> Result<CheckpointChunk, CallError> {
+    for (_, piece) in &mut chunk.pieces {
+        let bytes = Packed::from_stored(piece.to_vec()).unpack();
+        *piece = bytes.map_err(|why| CallError::elsewhere(Code::Internal, why.to_string()))?.into();
+    }
+    Ok(chunk)
 }

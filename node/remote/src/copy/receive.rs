@@ -5,6 +5,10 @@
 //! the rest. If the cluster is repartitioned meanwhile, the missing ranges are split along the new boundaries. Counters
 //! and checksums are computed at the end, from the copied data.
 
+mod cuts;
+
+pub use cuts::{Cuts, Fetched, ReceivedCut};
+
 use super::begin::begin;
 use super::error::{BootstrapError, COPY_WITHIN, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
 use super::intervals::Intervals;
@@ -75,7 +79,7 @@ impl<V: Views, T: Target> Bootstrap<V, T> {
     ) -> Result<Self, BootstrapError<T::Error>> {
         let copy = match target.unfinished_copy().map_err(BootstrapError::Storage)? {
             Some(copy) => copy,
-            None => begin(&env, &views, &target, serves, first).await?,
+            None => begin(&env, &node, &views, &target, serves, first).await?,
         };
         tracing::info!("copying version {} from replicas", copy.at);
         let state = Mutex::new(State { copy, sending: BTreeMap::new() });
@@ -90,15 +94,20 @@ impl<V: Views, T: Target> Bootstrap<V, T> {
 
     /// Copies all that is missing. Afterwards the target is as if it had applied the log up to the returned index.
     pub async fn finish(self) -> Result<LogIndex, BootstrapError<T::Error>> {
-        tokio::select! {
-            biased;
-            copied = self.copy_all() => copied?,
-            never = self.keep_readable() => match never {},
-        }
+        self.while_readable(self.copy_all()).await?;
         let Unfinished { at, oldest, .. } = self.state().copy.clone();
         let target = self.target.clone();
         self.env.blocking(move || target.finish_copy(at, oldest)).await.map_err(BootstrapError::Storage)?;
         Ok(at.index)
+    }
+
+    /// Does some work, and keeps the version readable meanwhile.
+    async fn while_readable<R>(&self, work: impl Future<Output = R>) -> R {
+        tokio::select! {
+            biased;
+            outcome = work => outcome,
+            never = self.keep_readable() => match never {},
+        }
     }
 
     async fn copy_all(&self) -> Result<(), BootstrapError<T::Error>> {
@@ -252,13 +261,16 @@ impl<V: Views, T: Target> Bootstrap<V, T> {
                 None => Ok(Source::None),
             };
         }
+        let source = self.best(holders.into_iter().filter(|view| Some(&view.node) != failed));
+        Ok(source.map_or(Source::None, |view| Source::View(view.clone())))
+    }
+
+    fn best<'v>(&self, holders: impl Iterator<Item = &'v View>) -> Option<&'v View> {
         let state = self.state();
-        let rank = |view: &&View| {
+        holders.min_by_key(|view| {
             let sending = state.sending.get(&view.node).copied().unwrap_or_default();
             (view.node != self.node, !view.home, sending, tie_break(&self.node, &view.node))
-        };
-        let source = holders.into_iter().filter(|view| Some(&view.node) != failed).min_by_key(rank);
-        Ok(source.map_or(Source::None, |view| Source::View(view.clone())))
+        })
     }
 
     /// Replaces a unit that no single view holds any more by parts that are each held by one. Each part gets the unit's

@@ -7,6 +7,7 @@ use crate::cli::{Exit, Output};
 use anyhow::Result;
 use beam_control::partitions::{describe, topology_lines};
 use beam_control::repartition::{Layout, NodeReport, Plan, Target, plan};
+use beam_wire::{InvalidPartitioning, Partitioning};
 use indicatif::HumanBytes;
 use serde_json::json;
 use std::time::Duration;
@@ -16,8 +17,9 @@ use std::time::Duration;
 Queries and writes continue meanwhile. Each node builds its new view beside the old one, which is deleted once all new
 views serve. Ctrl-C is safe at any time: the same command continues from the current state.")]
 pub struct Args {
-    /// The new number of partitions
-    partitions: u32,
+    /// The new number of partitions; or 4+1 to add one partition to four, which moves only its share of the data
+    #[arg(value_parser = partitioning)]
+    partitions: Result<Partitioning, InvalidPartitioning>,
     /// Replicas of each partition in each datacenter
     #[arg(long, default_value_t = 2, value_name = "COUNT")]
     replicas: u32,
@@ -28,8 +30,17 @@ pub struct Args {
 /// A draining view may wait this long for its last calls, without any progress.
 const STALL_TIMEOUT_MIN: Duration = Duration::from_secs(90);
 
+/// A text of another form is a mistake in the command line. Numbers that are out of bounds are refused like an impossible plan.
+fn partitioning(text: &str) -> Result<Result<Partitioning, InvalidPartitioning>, InvalidPartitioning> {
+    match text.parse() {
+        Err(malformed @ InvalidPartitioning::Malformed) => Err(malformed),
+        parsed => Ok(parsed),
+    }
+}
+
 pub async fn run(args: Args) -> Result<()> {
-    let layout = Layout { partitions: args.partitions, replicas: args.replicas };
+    let partitions = args.partitions.map_err(|why| refuse(&why, false))?;
+    let layout = Layout { partitions, replicas: args.replicas };
     let options = args.options;
     let nodes = nodes(&options.connection).await?;
     let reports = nodes.survey().await;

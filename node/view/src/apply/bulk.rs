@@ -1,7 +1,7 @@
 //! Applies large transactions after their commit.
 //!
-//! The first batch clears graphs, and adopts what was [drafted](super::drafts). Usually that is nearly all. Deletes and the other
-//! inserts follow, a few parts in each batch.
+//! The first batch clears graphs, and adopts what was [drafted](super::drafts). Usually that is nearly all. The other deletes
+//! and inserts follow, a few parts in each batch.
 //!
 //! Until the last batch, readers still read the version before: they ignore facts that were inserted since, and still
 //! find those that were deleted. After a restart, the transaction is applied again from its beginning,
@@ -126,7 +126,8 @@ impl Applier {
     }
 
     /// Commits the first batch, with the drafts, and drops the steps that these replace.
-    fn adopt(&mut self, bulk: &mut BulkApply, Prepared { facts, parts, slots }: Prepared) -> Result<(), ApplyError> {
+    fn adopt(&mut self, bulk: &mut BulkApply, prepared: Prepared) -> Result<(), ApplyError> {
+        let Prepared { facts, parts, slots, deletes } = prepared;
         reached(Branch::DraftAdopted);
         let (at, store) = (bulk.at, self.store.clone());
         let (mut batch, mut counts) = (store.batch(), CountChanges::new());
@@ -134,6 +135,17 @@ impl Applier {
         for facts in facts {
             batch.adopt(facts.draft, at);
             facts.counts.into_iter().for_each(|(counter, count)| *counts.entry(counter).or_default() += count);
+        }
+        let deletes = deletes.map(|deletes| deletes.finish(&store, at)).transpose()?.flatten();
+        let has_deletes = deletes.is_some();
+        if let Some((tombstones, changes)) = deletes {
+            reached(Branch::DeletesAdopted);
+            batch.adopt_tombstones(tombstones);
+            changes.counts.into_iter().for_each(|(counter, count)| *counts.entry(counter).or_default() += count);
+            for (range, facts) in changes.checksums.into_iter().enumerate().filter(|(_, facts)| facts.count > 0) {
+                self.changes.remove(at, range, facts);
+            }
+            changes.left.iter().for_each(|fact| bulk.transaction.own.add_delete(fact));
         }
         write_counts(&mut batch, &store.snapshot(), &counts, &mut self.progress)?;
         self.progress.unsettled.applying = Some(at);
@@ -144,7 +156,7 @@ impl Applier {
         bulk.steps.retain_mut(|step| {
             let is_drafted = step.part.is_some_and(|part| parts.contains(&bulk.transaction.parts[part][0]));
             step.note &= !is_drafted;
-            !(is_drafted && step.inserts)
+            !(is_drafted && (step.inserts || has_deletes))
         });
         self.commit(batch, self.progress.applied, false)
     }

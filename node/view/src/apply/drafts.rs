@@ -66,7 +66,9 @@ impl Applier {
         let mut preparation = match self.drafts.take(&id) {
             _ if !may_draft => return Ok(()),
             Some(preparation) => preparation,
-            None if self.drafts.make_room(index) => Preparation::new(&self.store, self.verdicts.history()),
+            None if self.drafts.make_room(index) => {
+                Preparation::new(&self.store, &self.ranges, self.verdicts.history())
+            }
             None => return Ok(()),
         };
         // The part may fill a batch. Afterwards the share is set to what was really written.

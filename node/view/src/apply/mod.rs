@@ -18,6 +18,7 @@
 
 mod applier;
 mod bulk;
+mod deletes;
 mod drafts;
 mod facts;
 mod frequent;

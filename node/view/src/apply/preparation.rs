@@ -1,4 +1,4 @@
-//! Writes the inserts of one large transaction as segments before it is committed.
+//! Writes the inserts of one large transaction as segments before it is committed, and finds the rows of its [deletes](super::deletes).
 //!
 //! The store has each live fact once, and only the commit says which graphs are cleared. So each fact goes to one of two
 //! [`Draft`]s: *new* if the store lacks it, and *present* if the store has it. The commit decides:
@@ -12,6 +12,7 @@
 //! Other transactions may insert a new fact meanwhile, or delete a present one. Before each batch and before the commit, their changes
 //! are looked up in the drafts. The graph of such a fact is *disturbed*, and nothing is adopted unless the commit clears it.
 
+use super::deletes::DeleteDraft;
 use super::facts::{CountChanges, counter_of};
 use super::terms::TermWriter;
 use super::writes::{Write, Writes};
@@ -51,6 +52,8 @@ pub(super) struct Preparation {
     /// The slots of the write history that the drafted parts write.
     slots: SlotSet,
     terms: TermWriter,
+    /// None if the deletes have proved too many to be drafted.
+    deletes: Option<DeleteDraft>,
 }
 
 /// A draft, and the numbers of its facts.
@@ -67,10 +70,12 @@ pub(super) struct Prepared {
     pub parts: BTreeSet<LogIndex>,
     /// What these parts write to the history, with their deletes.
     pub slots: SlotSet,
+    /// The deletes of these parts.
+    pub deletes: Option<DeleteDraft>,
 }
 
 impl Preparation {
-    pub fn new(store: &Store, history: &WriteHistory) -> Preparation {
+    pub fn new(store: &Store, ranges: &ChecksumRanges, history: &WriteHistory) -> Preparation {
         let empty = || Facts { draft: store.draft(), counts: CountChanges::new(), count: 0 };
         Preparation {
             store: store.clone(),
@@ -84,6 +89,7 @@ impl Preparation {
             compared: LogIndex(0),
             slots: SlotSet::new(history),
             terms: TermWriter::new(store.held().clone()),
+            deletes: Some(DeleteDraft::new(store, ranges)),
         }
     }
 
@@ -140,7 +146,9 @@ impl Preparation {
         } else {
             return Ok(None);
         };
-        Ok(Some(Prepared { facts, parts, slots: self.slots }))
+        // A clear comes first, and may take the same rows.
+        let deletes = self.deletes.filter(|_| commit.deletes && commit.clears.is_empty());
+        Ok(Some(Prepared { facts, parts, slots: self.slots, deletes }))
     }
 
     /// Finds the graphs that other transactions have disturbed since the last call. Returns false if their changes are gone, or if
@@ -181,6 +189,11 @@ impl Preparation {
     /// Drafts the parts that wait. Returns false if a term is missing: the store may have it by the time of the commit.
     fn write_batch(&mut self, ranges: &ChecksumRanges, snapshot: &Snapshot) -> Result<bool, StorageError> {
         let mut parts = std::mem::take(&mut self.waiting);
+        if let Some(deletes) = &mut self.deletes
+            && !deletes.add(ranges, snapshot, &parts)?
+        {
+            self.deletes = None;
+        }
         for (_, part) in &mut parts {
             part.for_access_paths(|hashes| hashes.iter().for_each(|hash| self.slots.insert(*hash)));
             part.deletes.clear();

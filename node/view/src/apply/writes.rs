@@ -5,6 +5,7 @@ use crate::storage::checksums::ChecksumRanges;
 use crate::verdicts::WrittenFacts;
 use beam_engine::id_prefix;
 use beam_segments::keys::{Order, orders};
+use beam_wire::command::FactRef;
 use beam_wire::{Fact, LogIndex, Space};
 
 /// What some entries write, each with its index.
@@ -41,11 +42,25 @@ pub(super) struct Writes {
 impl Writes {
     /// Those of facts that the view holds in the subject space, and those of facts that it holds only in the object space.
     pub fn of(ranges: &ChecksumRanges, frequent: &Frequent, transactions: &Transactions) -> [Writes; 2] {
-        let facts = transactions.iter().map(|(_, written)| written.deletes.len() + written.inserts.len()).sum();
+        Writes::with_inserts(ranges, frequent, transactions, |written| &written.inserts)
+    }
+
+    /// The same without the inserts.
+    pub fn deletes_of(ranges: &ChecksumRanges, frequent: &Frequent, transactions: &Transactions) -> [Writes; 2] {
+        Writes::with_inserts(ranges, frequent, transactions, |_| &[])
+    }
+
+    fn with_inserts(
+        ranges: &ChecksumRanges,
+        frequent: &Frequent,
+        transactions: &Transactions,
+        inserts_of: fn(&WrittenFacts) -> &[FactRef],
+    ) -> [Writes; 2] {
+        let facts = transactions.iter().map(|(_, written)| written.deletes.len() + inserts_of(written).len()).sum();
         let (mut by_subject, mut by_object) = (Vec::with_capacity(facts), Vec::new());
         for (index, transaction) in transactions {
             let deletes = transaction.deletes.iter().map(|fact| (fact, false));
-            let inserts = transaction.inserts.iter().map(|fact| (fact, true));
+            let inserts = inserts_of(transaction).iter().map(|fact| (fact, true));
             let range =
                 |space, term: u32| ranges.find(space, transaction.points[term as usize]).map(|range| range as u32);
             // The facts of a subject are neighbours.

@@ -121,15 +121,25 @@ impl<'a, V: Views> ImageCopy<'a, V> {
         let store = self.store.clone();
         let downloads = self.env.blocking(move || store.downloads(&files)).await?;
         for download in &downloads {
-            self.fetch_file(download, sources, || report(progress.facts.div_ceil(blocks))).await?;
+            let fetcher = Fetcher { env: self.env, views: self.views, store: self.store };
+            fetcher.fetch_file(download, sources, || report(progress.facts.div_ceil(blocks))).await?;
         }
         let (store, image) = (self.store.clone(), self.image);
         self.env.blocking(move || store.finish_image(image, &downloads)).await?;
         Ok(progress.applied)
     }
+}
 
+/// Fetches files block by block.
+pub(super) struct Fetcher<'a, V> {
+    pub env: &'a Env,
+    pub views: &'a V,
+    pub store: &'a Store,
+}
+
+impl<V: Views> Fetcher<'_, V> {
     /// Each source gets the next missing block whenever it has sent one, until it fails.
-    async fn fetch_file(
+    pub async fn fetch_file(
         &self,
         download: &Download,
         sources: &[View],
@@ -177,6 +187,6 @@ impl<'a, V: Views> ImageCopy<'a, V> {
     }
 }
 
-fn invalid(what: &str) -> CallError {
+pub(super) fn invalid(what: &str) -> CallError {
     CallError::elsewhere(Code::Internal, format!("it sent {what}"))
 }

@@ -1,7 +1,7 @@
 //! Bootstrapping a view from its replicas: it copies their data as of one version, and follows the log from there.
 //!
-//! A replica with the same ranges sends its files ([`image`]). All others, and those of older releases, send rows, which
-//! become segments as they arrive.
+//! A replica with the same ranges sends its files ([`image`]). One with other ranges writes and sends a [`cut`] of
+//! them. Views of older releases, and those without room for a cut, send rows, which become segments as they arrive.
 //!
 //! Rows are received by [`beam_remote::copy`], with the store as its [`target`]. Once the view serves, the copied data is compared with
 //! the replicas ([`compare`]).
@@ -12,6 +12,7 @@
 //! ([`shared_scan`]).
 
 pub(crate) mod compare;
+pub(crate) mod cut;
 pub(crate) mod image;
 pub(crate) mod rollback;
 pub(crate) mod shared_scan;

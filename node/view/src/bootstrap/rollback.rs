@@ -42,7 +42,7 @@ pub async fn roll_back(
 }
 
 /// Adds to `new` what `old` held of a range at an index. `report` is called with the number of records after each write.
-pub async fn copy_range(
+async fn copy_range(
     env: &Env,
     old: &Store,
     new: &Store,

@@ -5,6 +5,7 @@ use crate::storage::{Progress, Rules, StorageError, Store, orders};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::progress::Unfinished;
 use beam_remote::copy::target::{FactVersion, Target};
+use beam_wire::probe::{Branch, reached};
 use beam_wire::{LogIndex, Space, TermId, Version};
 use bytes::Bytes;
 
@@ -28,6 +29,7 @@ impl Target for Store {
     }
 
     fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<(), StorageError> {
+        reached(Branch::ViewCopiedRows);
         let referrals = facts.iter().filter(|(fact, ..)| fact.is_referral());
         self.inherit_frequent(&Vec::from_iter(referrals.map(|(fact, ..)| [fact.object, fact.predicate])))?;
         let versions = facts.iter().filter(|(fact, ..)| !fact.is_referral());

@@ -41,6 +41,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+mod cut;
 mod image;
 mod rollback;
 
@@ -105,7 +106,13 @@ impl Source {
             return stream::iter(block.map(|block| encode(&block))).boxed();
         }
         let at = checkpoint::version(&self.store.snapshot()).unwrap().unwrap();
-        let chunks: Vec<_> = self.pieces().chunks(2).map(|pieces| pieces.to_vec()).collect();
+        let pieces = match request.kind {
+            Kind::ViewPackedCheckpoint => {
+                self.store.snapshot().checkpoint_pieces(&[]).packed_chunk(usize::MAX).unwrap()
+            }
+            _ => self.pieces(),
+        };
+        let chunks: Vec<_> = pieces.chunks(2).map(|pieces| pieces.to_vec()).collect();
         let chunk = move |pieces| encode(&CheckpointChunk { at, pieces });
         stream::iter(chunks).map(chunk).boxed()
     }

@@ -5,9 +5,10 @@ use super::retained::RetainedLog;
 use super::rollback::Refill;
 use super::run::Lifecycle;
 use crate::apply::Applied;
+use crate::bootstrap::cut::CutCopy;
 use crate::bootstrap::image::{ImageCopy, ImageError};
 use crate::error::ViewError;
-use crate::storage::Store;
+use crate::storage::{StorageError, Store};
 use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::receive::Bootstrap;
 use beam_remote::copy::replicas;
@@ -113,11 +114,11 @@ impl Lifecycle {
             let copied = async {
                 let bootstrap = begun.await?.on_progress(move |records| status.add_copied(records));
                 self.report_checkpoint(&store).await?;
+                self.copy_cuts(&bootstrap, &views, &store).await?;
                 bootstrap.finish().await
             };
             match copied.await {
                 Ok(at) => {
-                    reached(Branch::ViewCopiedRows);
                     tracing::info!("this view has copied version {at} from replicas");
                     return Ok(store);
                 }
@@ -146,6 +147,23 @@ impl Lifecycle {
                 }
             }
         }
+    }
+
+    /// Copies all that other views can cut from their files. The rest is left to be copied as rows.
+    async fn copy_cuts(
+        &self,
+        bootstrap: &Bootstrap<RemoteViews, Store>,
+        views: &RemoteViews,
+        store: &Store,
+    ) -> Result<(), BootstrapError<StorageError>> {
+        if store.takes_cuts() {
+            let report = |facts| self.status.add_copied(facts);
+            let cuts = CutCopy { env: &self.env, views, store, serves: &self.options.serves, report: &report };
+            bootstrap.copy_cuts(&cuts).await?;
+        }
+        let clean = store.clone();
+        self.env.blocking(move || clean.downloads(&[])).await?;
+        Ok(())
     }
 
     /// Copies the image of a replica with the same ranges. Returns an empty store if none sends it.

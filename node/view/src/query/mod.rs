@@ -88,9 +88,10 @@ impl ViewData {
     }
 
     /// Only the facts of a range of some spaces, and with the centres of an id range. The first space is read by default.
-    pub fn only(self, spaces: &[Space], range: Range, [from, to]: [u64; 2]) -> ViewData {
-        let holds_more = spaces.iter().any(|space| self.service.held.ranges(*space) != [range]);
-        ViewData { space: spaces.first().copied(), range: holds_more.then_some(range), id_range: from..to, ..self }
+    /// Without a range, it has all that the view holds of these spaces.
+    pub fn only(self, spaces: &[Space], range: Option<Range>, [from, to]: [u64; 2]) -> ViewData {
+        let holds_more = |range: &Range| spaces.iter().any(|space| self.service.held.ranges(*space) != [*range]);
+        ViewData { space: spaces.first().copied(), range: range.filter(holds_more), id_range: from..to, ..self }
     }
 
     /// What its object space lacks.

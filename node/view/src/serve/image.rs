@@ -7,7 +7,7 @@ use crate::storage::{LAYOUT, StoredFile};
 use beam_wire::CallError;
 use beam_wire::message::view::{FileBlock, ViewBlock, ViewImage};
 use beam_wire::quic::Handle;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -36,18 +36,32 @@ impl ViewService {
     }
 }
 
-/// The files of the images that replicas are copying. Clones share them.
+/// The files of the images and cuts that replicas are copying. Clones share them.
 #[derive(Clone, Default)]
 pub struct Leases(Arc<Mutex<Vec<Lease>>>);
 
 struct Lease {
     files: Vec<Arc<StoredFile>>,
     until: Instant,
+    /// If there is one, the lease lasts as long as it does, whatever the time is.
+    holder: Option<Weak<()>>,
+}
+
+/// Keeps the files of a lease.
+pub(super) struct HeldLease {
+    _holder: Arc<()>,
 }
 
 impl Leases {
     fn add(&self, files: Vec<Arc<StoredFile>>, now: Instant) {
-        self.lock().push(Lease { files, until: now + LEASE });
+        self.lock().push(Lease { files, until: now + LEASE, holder: None });
+    }
+
+    /// Offers some files until the result is dropped. Nobody may ask for them for minutes before that.
+    pub(super) fn add_held(&self, files: Vec<Arc<StoredFile>>, now: Instant) -> HeldLease {
+        let holder = Arc::new(());
+        self.lock().push(Lease { files, until: now, holder: Some(Arc::downgrade(&holder)) });
+        HeldLease { _holder: holder }
     }
 
     /// Extends the leases that have a file, and returns it.
@@ -63,7 +77,7 @@ impl Leases {
 
     /// Ends the leases that were not renewed in time.
     pub fn expire(&self, now: Instant) {
-        self.lock().retain(|lease| lease.until > now);
+        self.lock().retain(|lease| lease.holder.as_ref().map_or(lease.until > now, |holder| holder.strong_count() > 0));
     }
 
     /// Ends all leases. A copy that still needs a replaced file asks for a new image.

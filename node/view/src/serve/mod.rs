@@ -1,10 +1,11 @@
 //! Answers the calls of other nodes.
 //!
 //! [`serve`] takes a call, and picks the view of this node that can answer it best. The view's [`service`] answers it:
-//! [`queries`], [`traversals`], [`lookups`] of facts and terms, [`verdicts`] of entries, [`changes`], and [`replication`] by rows or by [`image`]. `maintenance` answers with
+//! [`queries`], [`traversals`], [`lookups`] of facts and terms, [`verdicts`] of entries, [`changes`], and [`replication`] by rows, by [`image`] or by [`cut`]. `maintenance` answers with
 //! checksums.
 
 mod changes;
+mod cut;
 mod image;
 mod inline;
 mod lookups;
@@ -19,7 +20,7 @@ use super::lifecycle::instance::Instance;
 use super::maintenance::erase::erase_all;
 use super::refusal::Refusal;
 use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
-use super::storage::HeldRanges;
+use super::storage::{CheckpointPieces, HeldRanges};
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::fragment::ViewSample;
@@ -27,9 +28,9 @@ use beam_wire::message::query::{ViewEstimate, ViewNext, ViewScan};
 use beam_wire::message::request::{FragmentRequest, TermsRequest, TraverseRequest, ViewEvaluate};
 use beam_wire::message::search::ViewSearch;
 use beam_wire::message::view::{
-    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewDifference, ViewEffects, ViewImage, ViewLastWrite, ViewLoad,
-    ViewLoadReply, ViewLookup, ViewMarks, ViewPlace, ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply,
-    ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, Span, ViewBlock, ViewCheckpoint, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewEffects, ViewImage,
+    ViewLastWrite, ViewLoad, ViewLoadReply, ViewLookup, ViewMarks, ViewPackedCheckpoint, ViewPlace, ViewPlaces,
+    ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Range, Space, Version};
@@ -65,9 +66,21 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             service.while_open(Box::pin(service.clone().copy(call))).await
         }
         Kind::ViewCheckpoint => {
-            let newest = services(instances).into_iter().max_by_key(|service| service.status.reply().checkpoint);
-            let service = newest.ok_or(Refusal::NoData)?;
-            service.while_open(Box::pin(service.clone().checkpoint(call.open()?))).await
+            let call: Handle<ViewCheckpoint> = call.open()?;
+            let epoch = call.request.epoch;
+            let service = with_newest_checkpoint(instances)?;
+            service.while_open(Box::pin(service.clone().checkpoint(call, epoch, CheckpointPieces::chunk))).await
+        }
+        Kind::ViewPackedCheckpoint => {
+            let call: Handle<ViewPackedCheckpoint> = call.open()?;
+            let epoch = call.request.epoch;
+            let service = with_newest_checkpoint(instances)?;
+            service.while_open(Box::pin(service.clone().checkpoint(call, epoch, CheckpointPieces::packed_chunk))).await
+        }
+        Kind::ViewCut => {
+            let call: Handle<ViewCut> = call.open()?;
+            let service = exactly(instances, &call.request.serves)?;
+            service.while_open(Box::pin(service.clone().cut(call))).await
         }
         Kind::ViewImage => {
             let call: Handle<ViewImage> = call.open()?;
@@ -141,10 +154,7 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
         }
         Kind::ViewPartial => {
             let call: Handle<FragmentRequest> = call.open()?;
-            let request = &call.request;
-            let service = best(instances, request.at, |held| {
-                request.spaces().iter().all(|space| held.covers(*space, &request.range))
-            })?;
+            let service = best(instances, call.request.at, |held| held.fits(&call.request))?;
             service.counted(Box::pin(service.clone().fragment(call, trace))).await
         }
         Kind::ViewSearch => {
@@ -238,6 +248,10 @@ fn rank(holds: bool, status: &ViewStatusReply, at: LogIndex) -> impl Ord + use<>
         ViewState::Booting | ViewState::Damaged => 2,
     };
     (!holds, status.oldest > at, state, status.applied < at)
+}
+
+fn with_newest_checkpoint(instances: Vec<Arc<Instance>>) -> Result<ViewService, Refusal> {
+    services(instances).into_iter().max_by_key(|service| service.status.reply().checkpoint).ok_or(Refusal::NoData)
 }
 
 /// The view that holds exactly these ranges. Takes the instances by value, as [`services`] does.

@@ -6,6 +6,7 @@
 use super::inline;
 use super::service::ViewService;
 use crate::query::ViewData;
+use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Options, ScratchSpace, execute_fragment};
 use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Task};
@@ -179,6 +180,10 @@ impl ViewService {
         let running = self.guard.running.begin(trace, query.clone(), Some(&piece.sparql), limits.control.clone());
         let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
         request.spaces().iter().try_for_each(|space| self.check_held(*space, &range))?;
+        if !self.held.fits(&request) {
+            return Err(Refusal::RangesChanged.into());
+        }
+        let range = request.options.ranges.is_empty().then_some(range);
         self.wait_for(at, call.deadline).await?;
 
         let (service, options) = (self.clone(), self.options(limits));

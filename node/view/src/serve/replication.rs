@@ -3,14 +3,19 @@
 use super::service::ViewService;
 use crate::bootstrap::slice::Wanted;
 use crate::refusal::Refusal;
+use crate::storage::{CheckpointPieces, StorageError};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
-use beam_wire::message::view::{CheckpointChunk, INTERVALS_MAX, ViewCheckpoint, ViewCopy};
+use beam_wire::message::Call;
+use beam_wire::message::view::{CheckpointChunk, INTERVALS_MAX, ViewCopy};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Version};
+use beam_wire::{CallError, Epoch, Version};
+use bytes::Bytes;
 
 /// The size of a chunk of a checkpoint without its last piece.
 const CHUNK_BYTES: usize = 200 << 10;
+
+type NextChunk = fn(&mut CheckpointPieces, usize) -> Result<Vec<(Bytes, Bytes)>, StorageError>;
 
 impl ViewService {
     /// Sends records as they were at a version, and keeps that version readable meanwhile.
@@ -38,8 +43,13 @@ impl ViewService {
         Ok(())
     }
 
-    /// Sends the newest verdict checkpoint.
-    pub(super) async fn checkpoint(self, mut call: Handle<ViewCheckpoint>) -> Result<(), CallError> {
+    /// Sends the newest verdict checkpoint, in the chunks that `next_chunk` makes. `epoch` is the caller's.
+    pub(super) async fn checkpoint<C: Call<Reply = CheckpointChunk>>(
+        self,
+        mut call: Handle<C>,
+        epoch: Option<Epoch>,
+        next_chunk: NextChunk,
+    ) -> Result<(), CallError> {
         let snapshot = self.store.snapshot();
         let opened = self
             .read(move || checkpoint::version(&snapshot).map(|version| (version, snapshot.checkpoint_pieces(&[]))))
@@ -47,13 +57,13 @@ impl ViewService {
         let (version, mut pieces) = opened.map_err(|e| self.refuse(e.into()))?;
         let at = version.ok_or(Refusal::NoCheckpoint)?;
         // The checkpoint itself may be older than the epoch, which then begins in the entries after it.
-        if let Some(epoch) = call.request.epoch {
+        if let Some(epoch) = epoch {
             self.status.check_epoch(Version { epoch, ..at })?;
         }
         loop {
             let (rest, chunk) = self
                 .read(move || {
-                    let chunk = pieces.chunk(CHUNK_BYTES);
+                    let chunk = next_chunk(&mut pieces, CHUNK_BYTES);
                     (pieces, chunk)
                 })
                 .await;

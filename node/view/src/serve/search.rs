@@ -23,7 +23,7 @@ impl ViewService {
             let hits_max = service.env.sizes().get(Size::BatchRows);
             let data = ViewData::whole(service, at)?.only(
                 &[Space::Object],
-                range,
+                Some(range),
                 [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],
             );
             match data.search_index(&search).await? {

@@ -3,6 +3,7 @@
 use super::Result;
 use super::checkpoint::pack;
 use super::checksums::Checksum;
+use super::doomed::WrittenTombstones;
 use super::draft::Draft;
 use super::layer::Layer;
 use super::progress::{Clear, Progress};
@@ -25,6 +26,8 @@ pub struct Batch<'a> {
     builder: Builder,
     /// The layers of drafts.
     adopted: Vec<Layer>,
+    /// The tombstones of drafted deletes.
+    tombstones: Option<WrittenTombstones>,
     counters: Vec<((TermId, bool), u64)>,
     checksums: Option<Arc<[Checksum]>>,
     pieces: Vec<(Bytes, Option<Packed>)>,
@@ -35,7 +38,18 @@ impl Store {
     /// An empty batch.
     pub fn batch(&self) -> Batch<'_> {
         let (clears, deletions, builder, adopted, counters, pieces) = Default::default();
-        Batch { store: self, clears, deletions, builder, adopted, counters, checksums: None, pieces, progress: None }
+        Batch {
+            store: self,
+            clears,
+            deletions,
+            builder,
+            adopted,
+            tombstones: None,
+            counters,
+            checksums: None,
+            pieces,
+            progress: None,
+        }
     }
 }
 
@@ -66,6 +80,11 @@ impl Batch<'_> {
             layer.segment().set_inserted(inserted.0);
             self.adopted.push(layer);
         }
+    }
+
+    /// Deletes rows whose tombstones are written already.
+    pub fn adopt_tombstones(&mut self, tombstones: WrittenTombstones) {
+        self.tombstones = Some(tombstones);
     }
 
     /// Keeps a term for ever, whether or not the view has a fact with it. The term must follow.
@@ -119,9 +138,11 @@ impl Batch<'_> {
         let rows =
             self.builder.rows() + self.adopted.iter().map(|layer| layer.segment().rows() as usize).sum::<usize>();
         let layer = store.write_layer(self.builder, false)?;
+        let adopted_tombstones = self.tombstones.as_ref().and_then(|written| written.file.clone());
         store.change(|state| {
             self.clears.into_iter().try_for_each(|clear| state.clear(clear))?;
             state.delete(store, &self.deletions)?;
+            state.tombstones.extend(adopted_tombstones);
             state.layers.extend(layer.into_iter().chain(self.adopted));
             for (key, count) in self.counters {
                 if count == 0 {
@@ -138,6 +159,7 @@ impl Batch<'_> {
             }
             state.limit_memory(store, false)
         })?;
+        drop(self.tombstones);
         store.written_rows.fetch_add((rows + self.deletions.len()) as u64, Ordering::Relaxed);
         if rows >= store.sizes().get(Size::DirectRows) {
             store.loaded_rows.fetch_add(rows as u64, Ordering::Relaxed);

@@ -178,10 +178,20 @@ pub struct CheckpointPieces(std::vec::IntoIter<(Bytes, Piece)>);
 impl CheckpointPieces {
     /// The next pieces, to be sent: about this many bytes of them, and none at the end.
     pub fn chunk(&mut self, bytes_min: usize) -> Result<Vec<(Bytes, Bytes)>> {
+        self.chunk_of(bytes_min, Piece::read)
+    }
+
+    /// The same, with each piece packed as it is stored.
+    pub fn packed_chunk(&mut self, bytes_min: usize) -> Result<Vec<(Bytes, Bytes)>> {
+        self.chunk_of(bytes_min, |piece| Ok(piece.packed()?.into_stored().into()))
+    }
+
+    fn chunk_of(&mut self, bytes_min: usize, read: fn(&Piece) -> Result<Bytes>) -> Result<Vec<(Bytes, Bytes)>> {
         let (mut chunk, mut bytes) = (Vec::new(), 0);
         while bytes < bytes_min
-            && let Some((key, piece)) = self.next().transpose()?
+            && let Some((key, piece)) = self.0.next()
         {
+            let piece = read(&piece)?;
             bytes += key.len() + piece.len();
             chunk.push((key, piece));
         }

@@ -17,18 +17,27 @@ use std::sync::Arc;
 impl Store {
     /// The state of a copy in progress, as it was saved; none if no copy is in progress.
     pub fn unfinished_copy<T: DeserializeOwned>(&self) -> Result<Option<T>> {
-        let Origin::UnfinishedCopy(saved) = self.origin() else { return Ok(None) };
+        let (Origin::UnfinishedCopy(saved) | Origin::UnfinishedCuts(saved)) = self.origin() else { return Ok(None) };
         codec::decode(&saved).map(Some).map_err(|e| StorageError::Damaged(e.to_string()))
     }
 
     /// Whether a copy is in progress.
     pub fn has_unfinished_copy(&self) -> bool {
-        matches!(self.origin(), Origin::UnfinishedCopy(_))
+        matches!(self.origin(), Origin::UnfinishedCopy(_) | Origin::UnfinishedCuts(_))
+    }
+
+    /// Whether a copy is in progress that has not added rows. Only such a copy can go on with cuts.
+    pub fn takes_cuts(&self) -> bool {
+        matches!(self.origin(), Origin::UnfinishedCuts(_))
     }
 
     /// Saves the state of a copy, durably and with the data that was added before.
     pub fn save_unfinished_copy<T: Serialize>(&self, state: &T) -> Result<()> {
-        self.change_notes(|notes| notes.origin = Origin::UnfinishedCopy(codec::encode(state).into()));
+        let saved = codec::encode(state).into();
+        self.change_notes(|notes| {
+            let has_rows = matches!(notes.origin, Origin::UnfinishedCopy(_));
+            notes.origin = if has_rows { Origin::UnfinishedCopy(saved) } else { Origin::UnfinishedCuts(saved) };
+        });
         self.persist()?;
         self.remove_unused()
     }
@@ -58,6 +67,9 @@ impl Store {
         terms.iter().try_for_each(|(id, text)| self.add_copied_term(&mut builder, id, text))?;
         let layer = self.write_layer(builder, !terms.is_empty())?;
         self.change(|state| {
+            if let Origin::UnfinishedCuts(saved) = &state.notes.origin {
+                state.notes.origin = Origin::UnfinishedCopy(saved.clone());
+            }
             state.layers.extend(layer);
             state.limit_memory(self, false)
         })?;

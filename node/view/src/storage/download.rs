@@ -24,18 +24,29 @@ pub struct Download {
 impl Store {
     /// Begins or resumes the downloads of these files, and removes all others.
     pub fn downloads(&self, files: &[FileHashes]) -> Result<Vec<Download>, StorageError> {
-        let (disk, mut downloads) = (&self.files.disk, Vec::new());
-        let mut found: Vec<String> = disk.list()?.into_iter().filter(|name| name.ends_with(SUFFIX)).collect();
+        let downloads = self.add_downloads(files)?;
+        let disk = &self.files.disk;
+        for name in disk.list()?.iter().filter(|name| name.ends_with(SUFFIX)) {
+            if downloads.iter().all(|download| download.record.name != *name) {
+                disk.remove(name)?;
+            }
+        }
+        Ok(downloads)
+    }
+
+    /// Begins or resumes the downloads of these files, beside others.
+    pub fn add_downloads(&self, files: &[FileHashes]) -> Result<Vec<Download>, StorageError> {
+        let disk = &self.files.disk;
+        let found = disk.list()?;
+        let mut downloads = Vec::new();
         for (position, hashes) in files.iter().enumerate() {
             // Two segments of a view can be equal.
             let equal = files[..position].iter().filter(|other| *other == hashes).count();
             let name = format!("{}-{equal}{SUFFIX}", blake3::Hash::from(hashes.id()));
             let file = Arc::new(if found.contains(&name) { disk.open(&name)? } else { disk.create(&name)? });
-            found.retain(|other| *other != name);
             let record = Arc::new(FileRecord { name, hashes: hashes.clone() });
             downloads.push(Download { record, file, store: self.clone() });
         }
-        found.iter().try_for_each(|name| disk.remove(name))?;
         Ok(downloads)
     }
 }

@@ -1,5 +1,6 @@
 //! The ranges that a view holds.
 
+use beam_wire::message::request::FragmentRequest;
 use beam_wire::message::view::Served;
 use beam_wire::{Point, Range, Space};
 
@@ -34,6 +35,11 @@ impl HeldRanges {
         &self.ranges[space as usize]
     }
 
+    /// The number of points in all spaces together.
+    pub fn size(&self) -> f64 {
+        self.ranges.iter().flatten().map(|range| (range.last.0 - range.first.0) as f64 + 1.0).sum()
+    }
+
     /// Whether the view holds a point.
     pub fn contains(&self, space: Space, point: Point) -> bool {
         self.ranges(space).iter().any(|range| range.contains(point))
@@ -42,6 +48,18 @@ impl HeldRanges {
     /// Whether the view holds every point of a range.
     pub fn covers(&self, space: Space, range: &Range) -> bool {
         self.ranges(space).iter().any(|held| held.first <= range.first && range.last <= held.last)
+    }
+
+    /// Whether the view can answer a fragment: it holds the range, or exactly the ranges that the fragment lists.
+    pub fn fits(&self, request: &FragmentRequest) -> bool {
+        let fits_in = |space: &Space| {
+            let listed = request.options.ranges.iter().map(|range| Served { space: *space, range: *range });
+            match Vec::from_iter(listed) {
+                listed if listed.is_empty() => self.covers(*space, &request.range),
+                listed => HeldRanges::new(&listed).ranges(*space) == self.ranges(*space),
+            }
+        };
+        request.spaces().iter().all(fits_in)
     }
 
     /// Whether the view holds every fact. The object space does not count, because it may lack frequent objects.

@@ -18,6 +18,7 @@ use beam_segments::{MERGE_BYTES_PER_ID, Tombstones};
 use beam_wire::LogIndex;
 use beam_wire::env::Size;
 use beam_wire::probe::{Branch, reached};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -58,6 +59,18 @@ pub(super) struct Busy {
     layers: Vec<u64>,
     tombstones: bool,
     released: bool,
+}
+
+/// Layers that no job takes until this is dropped.
+pub(super) struct HeldLayers {
+    numbers: BTreeSet<u64>,
+    store: Store,
+}
+
+impl Drop for HeldLayers {
+    fn drop(&mut self) {
+        lock(&self.store.busy).layers.retain(|number| !self.numbers.contains(number));
+    }
 }
 
 /// A job whose files are written.
@@ -194,6 +207,16 @@ impl Store {
         }
     }
 
+    /// Keeps jobs away from some layers; none if a job has one of them.
+    pub(super) fn hold_layers(&self, numbers: BTreeSet<u64>) -> Option<HeldLayers> {
+        let mut busy = lock(&self.busy);
+        if busy.layers.iter().any(|number| numbers.contains(number)) {
+            return None;
+        }
+        busy.layers.extend(&numbers);
+        Some(HeldLayers { numbers, store: self.clone() })
+    }
+
     /// The candidates for merges among some layers.
     pub(super) fn candidates(&self, state: &State, layers: &[Layer]) -> Candidates {
         let candidate = |layer: &Layer| {
@@ -305,7 +328,7 @@ impl Store {
     }
 
     /// Whether applying could go on after this many bytes were written.
-    fn has_room_for(&self, bytes: u64) -> Result<bool> {
+    pub(super) fn has_room_for(&self, bytes: u64) -> Result<bool> {
         let space = self.files.disk.space()?;
         // Some file systems report no size.
         Ok(space.total_bytes == 0

@@ -40,13 +40,8 @@ impl State {
         let dropped_rows: u64 = inputs.iter().map(|input| self.dropped_rows(input)).sum::<Result<_>>()?;
         // Until a copy is finished, the facts that have a term may be still to come.
         let sweeps = (has_expired || has_lender || dropped_rows > 0) && self.progress.applied > LogIndex(0);
-        let others = self.layers.iter().filter(|layer| inputs.iter().all(|input| input.number != layer.number));
-        let around = Around {
-            deletions: inputs.iter().map(|input| Order::ALL.map(|order| self.deletions(input, order))).collect(),
-            dropped_pairs: inputs.iter().map(|input| self.dropped_pairs(input)).collect::<Result<_>>()?,
-            others: others.collect(),
-            lends: Cell::new(has_lender && !sweeps),
-        };
+        let around = self.around(inputs, |input| self.dropped_pairs(input))?;
+        around.lends.set(has_lender && !sweeps);
         let segments: Vec<_> = inputs.iter().map(|input| input.segment().clone()).collect();
         let write =
             |out: &mut dyn std::io::Write| beam_segments::merge(&segments, &around, sweeps.then_some(until), out);
@@ -57,10 +52,25 @@ impl State {
         }
         Ok(Some(layer).filter(|layer| layer.segment().ids() > 0))
     }
+
+    /// What a merge or a cut of some layers must know. `dropped_pairs` returns the frequent objects that it leaves out.
+    pub fn around(
+        &self,
+        inputs: &[Layer],
+        dropped_pairs: impl Fn(&Layer) -> Result<Vec<[u32; 2]>>,
+    ) -> Result<Around<'_>> {
+        let others = self.layers.iter().filter(|layer| inputs.iter().all(|input| input.number != layer.number));
+        Ok(Around {
+            deletions: inputs.iter().map(|input| Order::ALL.map(|order| self.deletions(input, order))).collect(),
+            dropped_pairs: inputs.iter().map(dropped_pairs).collect::<Result<_>>()?,
+            others: others.collect(),
+            lends: Cell::new(false),
+        })
+    }
 }
 
 /// The rest of the state that some layers are merged in.
-struct Around<'a> {
+pub(super) struct Around<'a> {
     /// For each input and order.
     deletions: Vec<[Deletions; 4]>,
     /// For each input.

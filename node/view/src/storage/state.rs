@@ -64,6 +64,8 @@ pub(super) enum Origin {
     Rows,
     /// The same for an image, whose checksums came with it.
     Image,
+    /// As `UnfinishedCopy`, while the store has only whole cuts, and no copied rows.
+    UnfinishedCuts(Bytes),
 }
 
 impl State {

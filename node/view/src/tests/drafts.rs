@@ -49,8 +49,19 @@ struct Story {
     _directory: tempfile::TempDir,
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Insert,
+    Delete,
+}
+
 impl Story {
     fn new() -> Story {
+        Story::with_parts(Kind::Insert)
+    }
+
+    /// With [`Kind::Delete`], the transaction deletes these facts instead.
+    fn with_parts(kind: Kind) -> Story {
         let (mut model, directory) = (Model::new(), tempfile::tempdir().unwrap());
         model.begin(1000);
         model.attempt(&Attempt { inserts: (0..100).map(quad).collect(), ..attempt(&model) });
@@ -58,15 +69,15 @@ impl Story {
         let mut story =
             Story { large: attempt(&model), model, store, applier, parts: Vec::new(), _directory: directory };
         for first in (50..250).step_by(5) {
-            let index = story.add_part(first..first + 5);
+            let index = story.add_part(kind, first..first + 5);
             story.parts.push(vec![index]);
         }
         story
     }
 
-    fn add_part(&mut self, facts: std::ops::Range<u64>) -> LogIndex {
+    fn add_part(&mut self, kind: Kind, facts: std::ops::Range<u64>) -> LogIndex {
         let mut part = PartBuilder::new();
-        facts.map(quad).for_each(|(fact, graph)| part.add_terms(true, &fact, graph.as_ref()).unwrap());
+        facts.map(quad).for_each(|(fact, graph)| part.add_terms(kind == Kind::Insert, &fact, graph.as_ref()).unwrap());
         self.model.add(model::command(Command::Part(part.build(self.large.id))), None);
         self.applier.apply(&self.rest()).unwrap().judged
     }
@@ -82,7 +93,13 @@ impl Story {
     }
 
     /// Returns whether the commit took only two batches, and the number of facts afterwards.
-    fn commit(mut self, replaces: bool) -> (bool, u64) {
+    fn commit(self, replaces: bool) -> (bool, u64) {
+        let (batches, facts) = self.commit_in_batches(replaces);
+        (batches == 2, facts)
+    }
+
+    /// Returns the number of batches, and the number of facts afterwards.
+    fn commit_in_batches(mut self, replaces: bool) -> (usize, u64) {
         let Ok(Command::Transact(transact)) = Command::decode(&self.large.body()) else {
             panic!("it is a transaction")
         };
@@ -94,7 +111,7 @@ impl Story {
         assert_eq!(scan(&self.store, &self.applier).unwrap(), None);
         let facts = versions(&self.store, Order::Opsg, Lifetimes::LIVE).len() as u64;
         assert_eq!(self.store.progress().facts, facts);
-        (batches == 2, facts)
+        (batches, facts)
     }
 }
 
@@ -106,8 +123,43 @@ fn a_commit_takes_two_batches_whatever_its_size() {
     unrelated.write(&[7], &[300, 301, 60]);
     assert_eq!(unrelated.commit(false), (true, 251));
     let mut sent_twice = Story::new();
-    sent_twice.parts[39] = vec![sent_twice.add_part(245..250)];
+    sent_twice.parts[39] = vec![sent_twice.add_part(Kind::Insert, 245..250)];
     assert_eq!(sent_twice.commit(false), (true, 250));
+}
+
+#[test]
+fn drafted_deletes_take_as_few_batches_as_no_deletes() {
+    let deleting = || Story::with_parts(Kind::Delete);
+    // One batch adopts the tombstones, and each of the two passes takes one for the facts that are left.
+    assert_eq!(deleting().commit_in_batches(false), (3, 50));
+
+    let mut inserted_meanwhile = deleting();
+    inserted_meanwhile.write(&[7], &[200, 300]);
+    assert_eq!(inserted_meanwhile.commit_in_batches(false), (3, 50));
+
+    let mut repeated = deleting();
+    let index = repeated.add_part(Kind::Delete, 48..53);
+    repeated.parts.push(vec![index]);
+    assert_eq!(repeated.commit_in_batches(false), (3, 48));
+}
+
+#[test]
+fn drafted_deletes_are_not_adopted_if_their_rows_have_changed() {
+    let changes: [fn(&mut Story); 3] = [
+        |story| story.write(&[60], &[]),
+        |story| {
+            story.write(&[60], &[]);
+            story.write(&[], &[60]);
+        },
+        |story| story.store.rewrite_job().unwrap().unwrap().write(&|| false).unwrap().switch().unwrap(),
+    ];
+    for change in changes {
+        let mut story = Story::with_parts(Kind::Delete);
+        change(&mut story);
+        let (batches, facts) = story.commit_in_batches(false);
+        assert!(batches > 3 && facts == 50, "{batches} batches leave {facts} facts");
+    }
+    assert_eq!(Story::with_parts(Kind::Delete).commit_in_batches(true).1, 0);
 }
 
 #[test]

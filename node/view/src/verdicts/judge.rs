@@ -18,7 +18,7 @@ use beam_wire::command::{
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::Entry;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{LogIndex, Point, SetHash, Term, TermId, TransactionId};
+use beam_wire::{Fact, LogIndex, Point, SetHash, Term, TermId, TransactionId};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
 /// The format in force until the genesis sets one.
@@ -90,6 +90,18 @@ impl WrittenFacts {
     /// What a part writes, given the ids of its term table.
     pub fn of_part(part: Part, ids: Vec<TermId>) -> WrittenFacts {
         WrittenFacts::new(part.terms, ids, part.deletes, part.inserts)
+    }
+
+    /// Adds a fact to delete. Its terms are appended to the table, even if that has them.
+    pub fn add_delete(&mut self, fact: &Fact) {
+        let mut position = |id: TermId| {
+            self.ids.push(id);
+            self.points.push(id.point());
+            self.ids.len() as u32 - 1
+        };
+        let [subject, predicate, object] = [fact.subject, fact.predicate, fact.object].map(&mut position);
+        let graph = (fact.graph != TermId::DEFAULT_GRAPH).then(|| position(fact.graph));
+        self.deletes.push(FactRef { subject, predicate, object, graph });
     }
 
     /// Calls `each` with the hashes of the access paths of its facts, so many at a time that their slots fit the processor's cache.

@@ -36,7 +36,7 @@ pub struct Operator {
     /// The operator changes one thing at a time.
     pub busy: Mutex<()>,
     /// The number of partitions of a repartitioning that has not ended.
-    repartitions_to: Cell<Option<u32>>,
+    repartitions_to: Cell<Option<beam_wire::Partitioning>>,
 }
 
 impl Operator {

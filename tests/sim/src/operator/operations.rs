@@ -12,6 +12,7 @@ use beam_control::repartition::{Layout, plan};
 use beam_control::truncation::{self, TruncateOptions};
 use beam_control::upgrade;
 use beam_testbed::name;
+use beam_wire::Partitioning;
 use beam_wire::command::FORMAT;
 use beam_wire::message::log::Change;
 use beam_wire::topology::Node;
@@ -84,7 +85,9 @@ async fn change_cluster(site: &Rc<Site>, event: &Event, chance: &Chance) -> Resu
             Ok(())
         }
         Kind::Repartition => {
-            let partitions = operator.repartitions_to.get().unwrap_or(1 + chance.below(5) as u32);
+            let count = 1 + chance.below(5) as u32;
+            let added = if chance.below(2) == 0 { 0 } else { (count - 1).min(1 + chance.below(2) as u32) };
+            let partitions = operator.repartitions_to.get().unwrap_or(Partitioning::new(count - added, added)?);
             site.fire(event, format!("to {partitions}"));
             repartition(site, partitions).await
         }
@@ -145,7 +148,7 @@ pub(super) fn add_log_node(site: &Rc<Site>) -> (Name, Name) {
 }
 
 /// As `beam views repartition`, and then writes the new layout into the topology.
-pub(super) async fn repartition(site: &Site, partitions: u32) -> Result<()> {
+pub(super) async fn repartition(site: &Site, partitions: Partitioning) -> Result<()> {
     let (operator, layout) = (&site.operator, Layout { partitions, replicas: 2 });
     let plan = plan(layout, &operator.nodes.survey().await);
     ensure!(plan.impossible.is_none() && plan.refused.is_none(), "{:?}, {:?}", plan.impossible, plan.refused);

@@ -89,7 +89,7 @@ async fn waiting(world: SimWorld) -> Result<()> {
     let formats = upgrade::survey(&site.env, &peers, &directory, &log).await.reads;
     assert!(formats.values().all(Result::is_ok) && formats.contains_key(&name("spare-a")), "{formats:?}");
     let reports = Nodes { env: site.env.clone(), peers, directory }.survey().await;
-    let plan = plan(Layout { partitions: 3, replicas: 2 }, &reports);
+    let plan = plan(Layout { partitions: "3".parse()?, replicas: 2 }, &reports);
     assert_eq!((plan.impossible, plan.targets.len()), (None, 5));
 
     change(&site, Change::Drain { datacenter: name("va") }).await?;

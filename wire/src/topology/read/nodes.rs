@@ -8,6 +8,7 @@ use crate::space::{Range, Space};
 use crate::topology::Node;
 use crate::topology::fault::Faults;
 use crate::topology::table::{Located, Section, suggest};
+use crate::{InvalidPartitioning, Partitioning};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::str::FromStr;
@@ -36,7 +37,7 @@ fn ranges(faults: &Faults<'_>, partitions: Option<Located<Vec<Located<Partition>
     if partitions.is_empty() {
         faults.add(&span, "a view needs at least one partition; omit `partition` for all data");
     }
-    let mut ranges: Vec<Range> = partitions.iter().map(|partition| partition.value.0).collect();
+    let mut ranges: Vec<Range> = partitions.into_iter().flat_map(|partition| partition.value.0).collect();
     ranges.sort_unstable();
     for pair in ranges.windows(2).filter(|pair| pair[1].first <= pair[0].last) {
         let overlap = pair[0].intersect(&pair[1]).unwrap_or(pair[1]);
@@ -117,27 +118,29 @@ fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name]) -> Optio
     Some(Located { value: node, span })
 }
 
-/// Partition `i/n`, counted from 1.
-struct Partition(Range);
+/// The ranges of partition `i/n` or `i/n+k`, counted from 1.
+struct Partition(Vec<Range>);
 
 impl FromStr for Partition {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
         let wrong = || format!("invalid partition {text:?}: write \"1/2\" for the first of two");
-        let (i, n) = text.split_once('/').ok_or_else(wrong)?;
-        let (i, n): (u32, u32) = (i.parse().map_err(|_| wrong())?, n.parse().map_err(|_| wrong())?);
-        match i >= 1 && i <= n && n <= PARTITIONS_MAX {
-            true => Ok(Partition(Range::partition(i - 1, n))),
-            false if n > PARTITIONS_MAX => {
-                Err(format!("invalid partition {text:?}: the maximum is {PARTITIONS_MAX} partitions"))
-            }
-            false => Err(format!("invalid partition {text:?}: {n} partitions are 1/{n} to {n}/{n}")),
+        let (number, partitioning) = text.split_once('/').ok_or_else(wrong)?;
+        let number: u32 = number.parse().map_err(|_| wrong())?;
+        let partitioning: Partitioning = partitioning.parse().map_err(|why| match why {
+            InvalidPartitioning::Malformed => wrong(),
+            why => format!("invalid partition {text:?}: {why}"),
+        })?;
+
+        let count = partitioning.count();
+        if !(1..=count).contains(&number) {
+            return Err(format!(
+                "invalid partition {text:?}: {count} partitions are 1/{partitioning} to {count}/{partitioning}"
+            ));
         }
+        Ok(Partition(partitioning.ranges().swap_remove(number as usize - 1)))
     }
 }
-
-/// With more, each query would need more views than a datacenter has servers.
-const PARTITIONS_MAX: u32 = 4096;
 
 /// The name of a space.
 struct SpaceName(Space);

@@ -79,7 +79,7 @@ impl Store {
         }
     }
 
-    fn text_indexes(&self, state: &State) -> Vec<TextIndex> {
+    pub(super) fn text_indexes(&self, state: &State) -> Vec<TextIndex> {
         let defined = &mut lock(&self.indexing).defined;
         let of_files =
             || state.texts.iter().map(|file| file.content.label.index).collect::<std::collections::BTreeSet<_>>();

@@ -1,0 +1,71 @@
+//! Cuts this view's files for a view with other ranges.
+
+use super::service::ViewService;
+use crate::lookup::check_version;
+use crate::refusal::Refusal;
+use crate::storage::{CutOrder, HeldRanges, LAYOUT, Snapshot, StoredFile};
+use beam_wire::CallError;
+use beam_wire::message::view::{CutChunk, ViewCut};
+use beam_wire::quic::Handle;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+/// How often a view reports that it is still cutting.
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+
+impl ViewService {
+    /// Writes a cut, names its files, and keeps them until the caller leaves.
+    pub(super) async fn cut(self, mut call: Handle<ViewCut>) -> Result<(), CallError> {
+        let ViewCut { layout, at, wanted, receiver, .. } = call.request.clone();
+        if layout != LAYOUT {
+            return Err(Refusal::NoImage { layout }.into());
+        }
+        wanted.iter().try_for_each(|served| self.check_held(served.space, &served.range))?;
+        self.wait_for(at, call.deadline).await?;
+
+        let snapshot = self.store.snapshot();
+        let progress = snapshot.progress();
+        check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
+        let order = CutOrder { at: at.index, wanted: HeldRanges::new(&wanted), receiver: HeldRanges::new(&receiver) };
+        let summary = snapshot.cut_summary(&order);
+        let files = self.write_cut(&mut call, snapshot, order).await?;
+
+        let hashes = Vec::from_iter(files.iter().map(|file| file.hashes().clone()));
+        let _lease = self.leases.add_held(files, self.env.now());
+        for file in hashes {
+            call.reply(&CutChunk::Segment(file)).await?;
+        }
+        call.reply(&CutChunk::End(summary)).await?;
+        std::future::pending().await
+    }
+
+    async fn write_cut(
+        &self,
+        call: &mut Handle<ViewCut>,
+        snapshot: Snapshot,
+        order: CutOrder,
+    ) -> Result<Vec<Arc<StoredFile>>, CallError> {
+        // The thread gives up once this future, and so the counter, is dropped.
+        let blocks = Arc::new(AtomicU64::new(0));
+        let counter = Arc::downgrade(&blocks);
+        let is_cancelled = move || counter.upgrade().map(|blocks| blocks.fetch_add(1, Relaxed)).is_none();
+        let write = move || snapshot.can_cut(&order)?.then(|| snapshot.write_cut(&order, &is_cancelled)).transpose();
+
+        let mut writing = pin!(self.env.blocking_aside(write));
+        let written = loop {
+            tokio::select! {
+                biased;
+                written = &mut writing => break written,
+                () = self.env.sleep(REPORT_EVERY) => call.reply(&CutChunk::Working(blocks.load(Relaxed))).await?,
+            }
+        };
+        match written {
+            Ok(files) => Ok(files.ok_or(Refusal::NoCut)?),
+            // The view itself needs none of these files, so it goes on.
+            Err(error) if error.is_disk_full() => Err(Refusal::NoCut.into()),
+            Err(error) => Err(self.refuse(error.into())),
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Cuts: segments with some ranges of a store, as of one version. A store with other ranges adopts them as layers.
+//!
+//! A cut has the past of its facts, and no deletions beside its rows. Its receiver computes counters and checksums
+//! from the rows, so that a comparison with the replicas shows any difference.
+
+use super::Result;
+use super::download::Download;
+use super::files::{Cancelled, Content, Held, StoredFile};
+use super::frequent::local_pairs;
+use super::held::HeldRanges;
+use super::layer::Layer;
+use super::snapshot::Snapshot;
+use super::state::{Origin, State};
+use super::store::Store;
+use beam_segments::{Cut, Pinning, Placement, Segment};
+use beam_wire::message::view::CutSummary;
+use beam_wire::{Epoch, LogIndex, Space, TermId, Version, codec};
+use serde::Serialize;
+use std::sync::Arc;
+
+/// What is to be cut.
+pub struct CutOrder {
+    /// The version. The source must have applied it, and must still keep it.
+    pub at: LogIndex,
+    /// The ranges of the cut.
+    pub wanted: HeldRanges,
+    /// All ranges of the receiver.
+    pub receiver: HeldRanges,
+}
+
+impl Snapshot {
+    /// Whether it can be cut, and its disk has room for the result. Data of an earlier layout cannot.
+    pub fn can_cut(&self, order: &CutOrder) -> Result<bool> {
+        let share = order.wanted.size() / self.store.held().size();
+        let bytes = self.segments().map(|segment| segment.bytes()).sum::<u64>() as f64 * share;
+        Ok(self.has_graph_order() && self.store.has_room_for(bytes as u64)?)
+    }
+
+    /// Writes a cut beside its own files, which no manifest names. `is_cancelled` is called for each block.
+    pub fn write_cut(&self, order: &CutOrder, is_cancelled: Cancelled<'_>) -> Result<Vec<Arc<StoredFile>>> {
+        let segments = self.cut_into(&self.store, order, is_cancelled)?;
+        Ok(segments.into_iter().filter_map(|segment| segment.file).collect())
+    }
+
+    /// What the receiver of a cut must know.
+    pub fn cut_summary(&self, order: &CutOrder) -> CutSummary {
+        let progress = self.progress();
+        let is_wanted = |[object, _]: &[TermId; 2]| order.wanted.contains(Space::Object, object.point());
+        // An index is built from the rows by object, and needs their terms.
+        let has_texts = order.wanted.ranges(Space::Object) == order.wanted.ranges(Space::Term);
+        CutSummary {
+            oldest: progress.oldest,
+            frequent: progress.frequent.pairs().iter().copied().filter(is_wanted).collect(),
+            text_indexes: if has_texts { self.store.text_indexes(&self.state) } else { Vec::new() },
+        }
+    }
+
+    /// Cuts as many layers together as a merge could take.
+    fn cut_into(&self, target: &Store, order: &CutOrder, is_cancelled: Cancelled<'_>) -> Result<Vec<Held<Segment>>> {
+        let state = &self.state;
+        let placement = |term: &TermId| self.placement(order, term);
+        let cut = Cut { at: order.at, oldest: state.progress.oldest, placement: &placement };
+        let candidates = self.store.candidates(state, &state.layers);
+
+        let mut segments = Vec::new();
+        let mut first = 0;
+        while let Some(together) = candidates.longest_from(first) {
+            first = together.end;
+            let inputs = &state.layers[together];
+            let frequent = |input: &Layer| local_pairs(input.segment(), state.progress.frequent.pairs().iter());
+            let around = state.around(inputs, frequent)?;
+            let inputs = Vec::from_iter(inputs.iter().map(|input| input.segment().clone()));
+            let segment: Held<Segment> =
+                target.files.hold(Some(is_cancelled), |out| beam_segments::cut(&inputs, &around, &cut, out))?;
+            segments.extend((segment.content.ids() > 0).then_some(segment));
+        }
+        Ok(segments)
+    }
+
+    fn placement(&self, CutOrder { wanted, receiver, .. }: &CutOrder, term: &TermId) -> Placement {
+        let point = term.point();
+        let pinning = || {
+            if !receiver.must_pin(point, true) {
+                Pinning::Never
+            } else if receiver.must_pin(point, false) || self.progress().frequent.has_object(term) {
+                Pinning::Always
+            } else {
+                Pinning::IfPredicateOrGraph
+            }
+        };
+        Placement {
+            is_subject: wanted.contains(Space::Subject, point),
+            is_object: wanted.contains(Space::Object, point),
+            stored: wanted.contains(Space::Term, point).then(pinning),
+        }
+    }
+}
+
+impl Store {
+    /// Adds a cut that another view has written, and saves the state of the copy with it, durably.
+    pub fn adopt_cut(&self, files: &[Download], summary: &CutSummary, copy: &impl Serialize) -> Result<()> {
+        let open = |file: &Download| self.files.content_of(file.finish(Segment::KIND)?);
+        let segments = files.iter().map(open).collect::<Result<_>>()?;
+        self.files.disk.sync_dir()?;
+        self.add_segments(segments, summary, Origin::UnfinishedCuts(codec::encode(copy).into()))?;
+        self.persist().map(drop)
+    }
+
+    /// Adds a cut of another store on this machine. [`Store::begin_rollback`] must have been called.
+    pub fn add_cut_of(&self, source: &Snapshot, order: &CutOrder) -> Result<()> {
+        let segments = source.cut_into(self, order, &|| false)?;
+        self.add_segments(segments, &source.cut_summary(order), Origin::UnfinishedRollback)
+    }
+
+    /// Makes layers of a cut's segments. They are indexed first, so that the view can search as soon as it serves.
+    fn add_segments(&self, segments: Vec<Held<Segment>>, summary: &CutSummary, origin: Origin) -> Result<()> {
+        // Any definitions that the view hears of later replace these.
+        self.define_text_indexes(Version { epoch: Epoch(0), index: LogIndex(0) }, &summary.text_indexes);
+        let layer = |segment| Layer { lends: true, ..Layer::new(self.new_layer_number(), segment) };
+        let layers = Vec::from_iter(segments.into_iter().map(layer));
+
+        let mut next = State::clone(&self.state());
+        next.layers.extend(layers.iter().cloned());
+        let snapshot = Snapshot { state: Arc::new(next), store: self.clone() };
+        let has_texts = !summary.text_indexes.is_empty();
+        let mut texts = Vec::new();
+        for layer in layers.iter().filter(|_| has_texts) {
+            texts.extend(snapshot.write_text_files(layer, &|| false)?);
+        }
+
+        self.change(|state| {
+            state.layers.extend(layers);
+            state.texts.extend(texts);
+            state.progress.frequent = state.progress.frequent.with(&summary.frequent);
+            state.notes.origin = origin;
+            state.tidy();
+            Ok(())
+        })?;
+        Ok(())
+    }
+}

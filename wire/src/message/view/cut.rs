@@ -1,0 +1,58 @@
+//! How a new view gets files from views that hold other ranges.
+
+use super::{CheckpointChunk, FileHashes, Served};
+use crate::ids::{Epoch, LogIndex, Version};
+use crate::settings::TextIndex;
+use crate::term::TermId;
+use serde::{Deserialize, Serialize};
+
+/// Makes a view write a *cut*: segments with some of its ranges, as of one version.
+///
+/// The call does not end by itself. For as long as it lasts, the view keeps the files, and [`ViewBlock`](super::ViewBlock)
+/// returns their blocks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewCut {
+    /// Exactly the ranges of the view that is asked, ascending.
+    pub serves: Vec<Served>,
+    /// The layout of the caller's disk. A view with another one refuses.
+    pub layout: u16,
+    /// The version.
+    pub at: Version,
+    /// The ranges of the cut. The view must hold them.
+    pub wanted: Vec<Served>,
+    /// All ranges of the caller. They decide which terms the cut pins.
+    pub receiver: Vec<Served>,
+}
+
+/// A reply to [`ViewCut`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CutChunk {
+    /// The view has written so many blocks. It reports that every second.
+    Working(u64),
+    /// A segment of the cut.
+    Segment(FileHashes),
+    /// The last reply.
+    End(CutSummary),
+}
+
+/// What a receiver must know of a cut, beside its segments.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CutSummary {
+    /// Versions of facts that were deleted at or before this index may be missing.
+    pub oldest: LogIndex,
+    /// The pairs of an object and a predicate whose facts are missing in the object space.
+    pub frequent: Vec<[TermId; 2]>,
+    /// The text indexes that the view has.
+    pub text_indexes: Vec<TextIndex>,
+}
+
+call!(ViewCut -> CutChunk);
+
+/// As [`ViewCheckpoint`](super::ViewCheckpoint), but each piece is packed as in a view's files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewPackedCheckpoint {
+    /// The epoch that the caller knows, if any.
+    pub epoch: Option<Epoch>,
+}
+
+call!(ViewPackedCheckpoint -> CheckpointChunk);
