@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 /// The call does not end by itself. For as long as it lasts, the view keeps the files, and [`ViewBlock`](super::ViewBlock)
 /// returns their blocks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct ViewCut {
     /// Exactly the ranges of the view that is asked, ascending.
     pub serves: Vec<Served>,
@@ -26,6 +27,7 @@ pub struct ViewCut {
 
 /// A reply to [`ViewCut`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub enum CutChunk {
     /// The view has written so many blocks. It reports that every second.
     Working(u64),
@@ -37,6 +39,7 @@ pub enum CutChunk {
 
 /// What a receiver must know of a cut, beside its segments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct CutSummary {
     /// Versions of facts that were deleted at or before this index may be missing.
     pub oldest: LogIndex,
@@ -50,6 +53,7 @@ call!(ViewCut -> CutChunk);
 
 /// As [`ViewCheckpoint`](super::ViewCheckpoint), but each piece is packed as in a view's files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct ViewPackedCheckpoint {
     /// The epoch that the caller knows, if any.
     pub epoch: Option<Epoch>,
