@@ -196,6 +196,36 @@ fn only_the_original_continues_a_backup_after_both_logs_were_truncated() {
 }
 
 #[test]
+fn a_truncation_while_a_new_writer_waits_for_the_last_one_does_not_refuse_the_owner() {
+    story(single, |mut site| async move {
+        let writer = site.follow();
+        site.write_archived(2).await?;
+        site.write_archived(2).await?;
+
+        // The log node forgets the writer, and its last report, which is not on the disk yet.
+        drop(writer);
+        site.cluster.kill_node(&name("log-va"), Loss::Unsynced).await;
+        site.cluster.start_node(&name("log-va")).await?;
+        site.has(4).await?;
+        let newest = site.write(45).await?;
+        site.env.sleep(seconds(10)).await;
+        let reported = site.backup().await?.report.archived;
+        ensure!(reported < site.catalog().await?.newest(), "the log node still knows the end of the backup");
+
+        // The new writer finds the backup's last entry in the log, puts its claim, and has not signed when the entry goes.
+        let with_claim = site.objects_in("owner/").len() + 1;
+        let _writer = site.follow();
+        site.env.sleep(seconds(3)).await;
+        assert_eq!(site.objects_in("owner/").len(), with_claim);
+        site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
+        assert_eq!(site.objects_in("owner/").len(), with_claim);
+
+        site.archived().await?;
+        site.drill_in(&site.store).await.map(drop)
+    });
+}
+
+#[test]
 fn a_disk_that_is_put_back_under_a_running_writer_archives_nothing() {
     story(single, |mut site| async move {
         let _writer = site.follow();

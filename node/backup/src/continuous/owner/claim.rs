@@ -90,7 +90,7 @@ impl Claimant {
 
     /// Puts the highest claim. A cluster that is plainly refused writes nothing, and so disturbs no owner.
     async fn outbid(&mut self, catalog: &mut Catalog, cluster: &mut Cluster) -> Result<(u64, Continuation)> {
-        self.check_title(catalog, cluster).await?;
+        let mut earlier = Some(self.check_title(catalog, cluster, None).await?);
         let stranger = self.stranger(catalog, cluster);
         // An owner that has answered once keeps its backup, also while its writer restarts.
         if stranger.is_some() && cluster.ownership.refusal.is_some() {
@@ -108,8 +108,9 @@ impl Claimant {
         catalog.refresh(&self.env, &self.bucket).await?;
         if self.stranger(catalog, cluster).is_some() {
             *cluster = self.ask_cluster().await?;
+            earlier = None;
         }
-        let continuation = self.check_title(catalog, cluster).await?;
+        let continuation = self.check_title(catalog, cluster, earlier).await?;
         if self.stranger(catalog, cluster).is_some() {
             return Err(self.owner_is_alive());
         }
@@ -119,9 +120,18 @@ impl Claimant {
         Ok((number, continuation))
     }
 
-    async fn check_title(&self, catalog: &Catalog, cluster: &Cluster) -> Result<Continuation> {
+    /// `earlier` is the result of the first check of this claim. The log may have truncated that entry while the claimant listened.
+    async fn check_title(
+        &self,
+        catalog: &Catalog,
+        cluster: &Cluster,
+        earlier: Option<Continuation>,
+    ) -> Result<Continuation> {
         self.heed(standing_fence(catalog, cluster))?;
-        let continuation = check_history(&self.env, &self.bucket, catalog, cluster).await?;
+        let mut continuation = check_history(&self.env, &self.bucket, catalog, cluster).await?;
+        if earlier.is_some_and(|earlier| earlier.proves(continuation)) {
+            continuation.is_doubtful = false;
+        }
         self.heed(objection(catalog, cluster, continuation))?;
         Ok(continuation)
     }

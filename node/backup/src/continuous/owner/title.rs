@@ -21,6 +21,14 @@ pub(in crate::continuous) struct Continuation {
     pub is_doubtful: bool,
 }
 
+impl Continuation {
+    /// Whether this result shows that the cluster had the very entry of a later result.
+    pub(super) fn proves(self, later: Continuation) -> bool {
+        let is_same_entry = self.mark.is_known() && (self.index, self.mark) == (later.index, later.mark);
+        is_same_entry && !self.is_doubtful
+    }
+}
+
 /// Compares the log with the entries that both should have. Fails if they differ, which no admin can override.
 pub(in crate::continuous) async fn check_history(
     env: &Env,
