@@ -2,7 +2,7 @@
 
 use super::{run_drill, standby, take_over};
 use crate::check::Checker;
-use crate::check::log::Step;
+use crate::check::log::{Logs, Step};
 use crate::operator::repair;
 use crate::site::Site;
 use anyhow::{Context, Result, ensure};
@@ -10,7 +10,7 @@ use beam_backup::continuous::catalog::{Catalog, Goal};
 use beam_backup::continuous::testing::entries;
 use beam_backup::continuous::verify::verify;
 use beam_tests::backups::bucket;
-use beam_wire::{LogIndex, Position, Version};
+use beam_wire::{Epoch, LogIndex, Position, Version};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -47,6 +47,17 @@ pub async fn is_intact(site: &Site, at_least: Option<Version>) {
     }
 }
 
+/// Whether a drill has failed because the backup ends at an entry that a plan of the operator has given up. The drill must fail
+/// then, until the new epoch continues the backup.
+pub fn ends_at_lost_version(logs: &Logs, why: &str) -> bool {
+    let named = || {
+        let text = why.strip_prefix("a restore gives version ")?.strip_suffix(", which this cluster does not have")?;
+        let (epoch, index) = text.split_once('.')?;
+        Some(Version { epoch: Epoch(epoch.parse().ok()?), index: LogIndex(index.parse().ok()?) })
+    };
+    named().is_some_and(|version| logs.step(version).is_some() && !logs.must_keep(version))
+}
+
 /// The cluster is healthy, and the clients have ended: the backup must have all, and pass a drill.
 pub async fn at_the_end(site: &Rc<Site>) {
     if site.backups.writers().is_empty() {
@@ -78,5 +89,32 @@ pub async fn at_the_end(site: &Rc<Site>) {
                 return site.recorder.violate(Checker::Backups, text);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::check::log::Origin;
+    use beam_wire::message::log::Entry;
+
+    #[test]
+    fn a_drill_may_miss_only_an_entry_that_a_plan_has_given_up() {
+        let is_excused = |logs: &Logs, version: &str| {
+            ends_at_lost_version(logs, &format!("a restore gives version {version}, which this cluster does not have"))
+        };
+        let mut logs = Logs::default();
+        logs.add(Epoch(1), LogIndex(10), &[Entry::Skip, Entry::Skip]).unwrap();
+        assert!(!is_excused(&logs, "1.11"), "there was no recovery");
+
+        // The recovery keeps entry 11 without knowing that it was committed.
+        let origin = Origin { parent: Epoch(1), kept: LogIndex(11), lost_after: LogIndex(10), is_from_views: false };
+        logs.announce(Epoch(7), origin);
+        logs.add(Epoch(7), LogIndex(12), &[Entry::Skip]).unwrap();
+        assert!(is_excused(&logs, "1.11"));
+        assert!(!is_excused(&logs, "1.10"), "the plan keeps it");
+        assert!(!is_excused(&logs, "7.12"), "it is of the newest epoch");
+        assert!(!is_excused(&logs, "1.12"), "no log has served it");
+        assert!(!ends_at_lost_version(&logs, "at version 1.11, the checksums differ"));
     }
 }

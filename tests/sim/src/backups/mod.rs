@@ -171,7 +171,9 @@ async fn run_drill(site: &Site, store: &Arc<Memory>) -> Result<()> {
     let store_options = StoreOptions { disks: site.view_disks.clone(), ..site.cluster.borrow().store_options() };
     let scratch = Scratch { directory: "drills".into(), store: store_options };
     let outcome = Box::pin(drill(&site.env, &site.backups.sources[0], &bucket(store), &scratch)).await;
-    if let Err(error @ ContinuousError::Differs(_)) = &outcome {
+    if let Err(error @ ContinuousError::Differs(why)) = &outcome
+        && !check::ends_at_lost_version(&site.recorder.logs.borrow(), why)
+    {
         site.recorder.violate(Checker::Backups, error.to_string().replace('\n', " "));
     }
     Ok(outcome.map(drop)?)
