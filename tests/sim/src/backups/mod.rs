@@ -144,11 +144,18 @@ fn start_writer(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
 }
 
 /// Runs `beam backup URL --take-over`. Only a recovery or a restore that has given up archived entries justifies that.
+///
+/// An old majority that returns while the nodes of the new epoch are down is fenced, and its status offers the command, too. The
+/// operator leaves that fence alone, since the successor is no mistake, and the command would fence the successor.
 pub async fn take_over(site: &Site) -> Result<()> {
     ensure!(site.has_had_disaster.get(), "the only cluster is refused by its backup, although it has lost no entry");
     let backups = &site.backups;
+    let source = &backups.sources[0];
+    let (epoch, _) = source.log.epochs(site.env.now() + source.idle).await?;
+    site.recorder.logs.borrow().check_current(epoch)?;
+
     let options = WriterOptions { take_over: true, ..WriterOptions::default() };
-    Box::pin(update(&site.env, &backups.sources[0], &bucket(&backups.others), &options)).await?;
+    Box::pin(update(&site.env, source, &bucket(&backups.others), &options)).await?;
     Ok(())
 }
 

@@ -8,6 +8,7 @@
 //! epoch 7        └ 4 5 6
 //! ```
 
+use anyhow::ensure;
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, LogIndex, Version};
 use std::collections::BTreeMap;
@@ -87,6 +88,13 @@ impl Logs {
         self.epochs.last().copied().unwrap_or(Epoch(1))
     }
 
+    /// Fails if the database goes on in another epoch.
+    pub fn check_current(&self, epoch: Epoch) -> anyhow::Result<()> {
+        let newest = self.newest();
+        ensure!(epoch == newest, "these log nodes are in epoch {epoch}, and the database goes on in epoch {newest}");
+        Ok(())
+    }
+
     pub fn epochs(&self) -> impl Iterator<Item = Epoch> {
         [Epoch(1)].into_iter().chain(self.origins.keys().copied())
     }
@@ -136,5 +144,15 @@ mod tests {
         assert_eq!(choose([7, 8]), None, "no plan has announced epoch 8");
         assert_eq!(choose([6, 7]), Some(vec![Epoch(6), Epoch(1)]));
         assert_eq!(logs.newest(), Epoch(6));
+    }
+
+    #[test]
+    fn an_old_majority_that_returns_is_not_current() {
+        let mut logs = Logs::default();
+        for epoch in [1, 7, 1] {
+            logs.add(Epoch(epoch), LogIndex(1), &[]).unwrap();
+        }
+        assert!(logs.check_current(Epoch(1)).is_err());
+        assert!(logs.check_current(Epoch(7)).is_ok());
     }
 }
