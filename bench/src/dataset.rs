@@ -51,33 +51,50 @@ impl Dataset {
 
     fn fill<W: Write>(&mut self, file: &Path, copies: u32, is_kept: impl Fn(&Term) -> bool, out: W) -> Result<W> {
         let mut triples = Triples::start(Format::NTriples, BufWriter::with_capacity(1 << 20, out));
-        let mut subjects = HashSet::new();
-        for copy in 0..copies {
-            for quad in open(file, None, 1)? {
-                let Quad { mut fact, graph: None } = quad? else { continue };
-                if !is_kept(&fact[0]) {
-                    continue;
-                }
-                if copy == 0 && copies > 1 {
-                    subjects.insert(fact[0].clone());
-                }
-                for term in fact.iter_mut().step_by(2).filter(|term| copy > 0 && subjects.contains(term)) {
-                    if let Term::Iri(name) | Term::Blank(name) = term {
-                        *name += &format!("-{copy}");
-                    }
-                }
-                // Each load gives blank nodes new names.
-                if self.facts.is_multiple_of(SAMPLED_ONE_IN) && matches!(fact[0], Term::Iri(_)) {
-                    self.samples.push([&fact[0], &fact[1]].map(TermId::of));
-                }
-                self.facts += 1;
-                triples.write(&[fact])?;
+        let suffixes = Vec::from_iter((1..copies).map(|copy| format!("-{copy}")));
+        for_copies(file, &suffixes, is_kept, |fact| {
+            // Each load gives blank nodes new names.
+            if self.facts.is_multiple_of(SAMPLED_ONE_IN) && matches!(fact[0], Term::Iri(_)) {
+                self.samples.push([&fact[0], &fact[1]].map(TermId::of));
             }
-        }
+            self.facts += 1;
+            Ok(triples.write(&[fact])?)
+        })?;
         Ok(triples.finish()?.into_inner().map_err(IntoInnerError::into_error)?)
     }
 
     pub fn file(&self) -> PathBuf {
         self.home.path().join(self.name)
     }
+}
+
+/// Calls `each` with the facts of a file's default graph, and then with a copy of them for each suffix of names.
+pub fn for_copies(
+    file: &Path,
+    suffixes: &[String],
+    is_kept: impl Fn(&Term) -> bool,
+    mut each: impl FnMut([Term; 3]) -> Result<()>,
+) -> Result<()> {
+    let mut subjects = HashSet::new();
+    for suffix in [None].into_iter().chain(suffixes.iter().map(Some)) {
+        for quad in open(file, None, 1)? {
+            let Quad { mut fact, graph: None } = quad? else { continue };
+            if !is_kept(&fact[0]) {
+                continue;
+            }
+            match suffix {
+                None if suffixes.is_empty() => {}
+                None => _ = subjects.insert(fact[0].clone()),
+                Some(suffix) => {
+                    for term in fact.iter_mut().step_by(2).filter(|term| subjects.contains(term)) {
+                        if let Term::Iri(name) | Term::Blank(name) = term {
+                            *name += suffix;
+                        }
+                    }
+                }
+            }
+            each(fact)?;
+        }
+    }
+    Ok(())
 }

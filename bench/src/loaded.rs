@@ -9,7 +9,7 @@ use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::{Client, LOADS_IN_FLIGHT, Position};
 use beam_node::load::load;
 use beam_rdf::batch::batches;
-use beam_rdf::read::open;
+use beam_rdf::read::{Quads, open};
 use beam_testbed::{Processes, TopologyBuilder};
 use beam_wire::Role;
 use beam_wire::topology::Node;
@@ -89,6 +89,10 @@ impl Beam {
 
 /// Loads a file in many transactions.
 pub async fn load_file(client: &Client, file: &Path) -> Result<()> {
-    load(client, batches(open(file, None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
+    load_quads(client, open(file, None, 1)?).await
+}
+
+pub async fn load_quads(client: &Client, quads: Quads) -> Result<()> {
+    load(client, batches(quads, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
     Ok(())
 }

@@ -12,6 +12,7 @@ mod append;
 mod bulk;
 mod catch_up;
 mod cluster;
+mod copies;
 mod cores;
 mod dataset;
 mod dr;
@@ -79,7 +80,7 @@ enum Bench {
     Overload(overload::Args),
     /// Query and write while the cluster is repartitioned, and back
     Repartition(repartition::Args),
-    /// Add a view server to a cluster with the facts of a file: CPU time and bytes
+    /// Load copies of a file, query them, and add a view server: time, CPU time, memory and bytes
     Grow(grow::Args),
     /// Copy, delete and clear millions of facts in one update each, while queries go on
     Bulk(bulk::Args),

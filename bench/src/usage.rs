@@ -23,6 +23,18 @@ pub fn cpu_seconds(process: &Process) -> Result<f64> {
     Ok(Duration::from(clock.now()?).as_secs_f64())
 }
 
+/// The same for this process.
+pub fn own_cpu_seconds() -> Result<f64> {
+    Ok(Duration::from(nix::time::ClockId::CLOCK_PROCESS_CPUTIME_ID.now()?).as_secs_f64())
+}
+
+/// The bytes that a process has written to files.
+pub fn written_bytes(process: &Process) -> Result<f64> {
+    let counters = std::fs::read_to_string(format!("/proc/{}/io", process.id()))?;
+    let bytes = counters.lines().find_map(|line| line.strip_prefix("wchar: "));
+    Ok(bytes.context("the kernel does not report written bytes")?.parse()?)
+}
+
 /// The bytes that all processes of the machine have sent over the loopback interface, with their headers.
 pub fn loopback_bytes() -> Result<f64> {
     let interfaces = std::fs::read_to_string("/proc/net/dev")?;

@@ -248,8 +248,13 @@ impl Client {
     ) -> Result<(u64, u64, Version), ClientError> {
         let (facts, deadline) = (batch.len() as u64, self.env().now() + patience);
         let client = self.ending(deadline);
-        let mut write = self.retry_until(deadline, async || client.prepare(batch.clone()).await).await?;
-        drop(batch);
+        let mut write = if batch.bytes() <= BATCH_BYTES_MAX {
+            let id = self.retry_until(deadline, async || client.generate_id().await).await?;
+            client.prepare_as(id, batch).await?
+        } else {
+            // The parts of a larger batch are sent while it is prepared, so that may fail temporarily, too.
+            self.retry_until(deadline, async || client.prepare(batch.clone()).await).await?
+        };
         let written = self.retry_until(deadline, async || client.send(&mut write, false).await).await?;
         Ok((number, facts, written.version))
     }

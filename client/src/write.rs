@@ -230,7 +230,15 @@ impl Client {
 
     /// Encodes a write with a new idempotency key, so that it can be sent repeatedly.
     pub(crate) async fn prepare(&self, facts: Builder) -> Result<Write, ClientError> {
-        let (version, id) = self.generate_id().await?;
+        self.prepare_as(self.generate_id().await?, facts).await
+    }
+
+    /// The same with the result of [`Client::generate_id`].
+    pub(crate) async fn prepare_as(
+        &self,
+        (version, id): (Version, TransactionId),
+        facts: Builder,
+    ) -> Result<Write, ClientError> {
         let command = self.command_of(facts.build(version.epoch, id, version.index, Vec::new())).await?;
         Ok(Write { key: Key::Generated(id), epoch: version.epoch, command, is_sent: false })
     }

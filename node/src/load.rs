@@ -8,12 +8,11 @@ pub mod record;
 pub mod replace;
 pub mod skipped;
 
-use beam_client::wire::env::Env;
-use beam_client::{Builder, Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress};
+use beam_client::{Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress};
 use beam_rdf::batch::{BatchError, Batches, Mark};
-use futures::stream::{self, Stream};
+use futures::TryStreamExt;
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 /// What happens during [`load_with`].
 pub enum Event<'a> {
@@ -53,7 +52,10 @@ pub async fn load_with(
 ) -> Result<LoadProgress, LoadError<BatchError>> {
     let ends = Ends::default();
     let (mut before, mut reached) = (0, None);
-    let stream = read(client.env().clone(), batches, ends.clone());
+    let stream = batches.in_parallel(client.env()).map_ok(|batch| {
+        ends.push(batch.end);
+        batch.builder
+    });
     let report = |event: LoadEvent<'_>| match event {
         LoadEvent::Committed { loaded, complete } => {
             reached = ends.take(complete - before).or(reached.take());
@@ -67,8 +69,8 @@ pub async fn load_with(
 }
 
 /// Where the batches end that were read, from the first one on that is not known to be committed.
-#[derive(Clone, Default)]
-struct Ends(Arc<Mutex<VecDeque<Mark>>>);
+#[derive(Default)]
+struct Ends(Mutex<VecDeque<Mark>>);
 
 impl Ends {
     fn push(&self, end: Mark) {
@@ -81,16 +83,4 @@ impl Ends {
         let count = ends.len().min(count as usize);
         ends.drain(..count).next_back()
     }
-}
-
-/// Reading and parsing a batch blocks for some milliseconds, so it runs on a blocking thread.
-fn read(env: Env, batches: Batches, ends: Ends) -> impl Stream<Item = Result<Builder, BatchError>> {
-    stream::unfold((env, batches, ends), |(env, mut batches, ends)| async move {
-        let (batch, batches) = env.blocking(move || (batches.next(), batches)).await;
-        let builder = batch?.map(|batch| {
-            ends.push(batch.end);
-            batch.builder
-        });
-        Some((builder, (env, batches, ends)))
-    })
 }

@@ -75,9 +75,9 @@ struct Memory {
     memory_mib: u32,
 }
 
-struct Query {
-    name: String,
-    text: String,
+pub struct Query {
+    pub name: String,
+    pub text: String,
 }
 
 /// The result of each query on one server, and its time in ms.
@@ -152,7 +152,7 @@ fn dataset(file: &Path, copies: f64, queries: &[Query]) -> Result<Dataset> {
     }
 }
 
-fn read_queries(directory: &Path) -> Result<Vec<Query>> {
+pub fn read_queries(directory: &Path) -> Result<Vec<Query>> {
     let mut queries = Vec::new();
     for entry in directory.read_dir().with_context(|| format!("cannot read {}", directory.display()))? {
         let entry = entry?;

@@ -12,9 +12,10 @@ use crate::figures::Figures;
 use crate::loaded::Beam;
 use crate::logs;
 use crate::turns::median;
-use crate::usage::{cpu_seconds, loopback_bytes};
+use crate::usage::{cpu_seconds, loopback_bytes, own_cpu_seconds, written_bytes};
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;
+use beam_rdf::read::open;
 use beam_testbed::TopologyBuilder;
 use beam_wire::Role;
 use std::path::{Path, PathBuf};
@@ -64,6 +65,17 @@ struct Spent {
     requests: f64,
 }
 
+/// What a load has cost until the views rest again.
+struct Load {
+    nodes: Spent,
+    client_ms: f64,
+    /// The CPU time for reading the same file on one thread, and dropping its facts.
+    reader_ms: f64,
+    /// Of all views together.
+    written_bytes: f64,
+    kept_bytes: f64,
+}
+
 pub fn run(args: Args) -> Result<Figures> {
     ensure!(args.facts.is_finite() && args.facts > 0.0, "--facts takes a number above 0");
     let home = tempfile::tempdir()?;
@@ -96,14 +108,11 @@ async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
     let mut loads = Vec::new();
     for partitions in &args.partitions {
         let beam = start(args, *partitions).await?;
-        let before = Spent::so_far(&beam)?;
-        beam.load(file).await?;
-        beam.rest().await?;
-        loads.push(Spent::so_far(&beam)?.with(&before, |now, before| now - before));
+        loads.push(load(&beam, file).await?);
         clusters.push(beam);
         eprintln!("Beam in {partitions}: loaded");
     }
-    add_rows(&mut figures, args, "load", &loads);
+    add_loads(&mut figures, args, &loads);
 
     let mut by_case = Vec::new();
     for case in cases {
@@ -122,6 +131,35 @@ async fn start(args: &Args, partitions: u32) -> Result<Beam> {
     }
     let program = args.program.clone().map_or_else(std::env::current_exe, Ok)?;
     Beam::of(logs::start_program(program, topology, |_| true).await?).await
+}
+
+async fn load(beam: &Beam, file: &Path) -> Result<Load> {
+    let before_reading = own_cpu_seconds()?;
+    open(file, None, 1)?.try_for_each(|quad| quad.map(drop))?;
+    let (before_loading, before) = (own_cpu_seconds()?, Spent::so_far(beam)?);
+    beam.load(file).await?;
+    let client_ms = 1e3 * (own_cpu_seconds()? - before_loading);
+
+    let kept_bytes = beam.rest().await? as f64;
+    let views = beam.nodes.topology.nodes_with(Role::View);
+    Ok(Load {
+        nodes: Spent::so_far(beam)?.with(&before, |now, before| now - before),
+        client_ms,
+        reader_ms: 1e3 * (before_loading - before_reading),
+        written_bytes: views.map(|view| written_bytes(beam.nodes.process(&view.name)?)).sum::<Result<_>>()?,
+        kept_bytes,
+    })
+}
+
+fn add_loads(figures: &mut Figures, args: &Args, loads: &[Load]) {
+    add_rows(figures, args, "load", &Vec::from_iter(loads.iter().map(|load| load.nodes.clone())));
+    for (partitions, load) in args.partitions.iter().zip(loads) {
+        let all_ms = load.nodes.all_ms() + load.client_ms;
+        let name = format!("load in {partitions}, all with the client");
+        figures.add_beside(name, all_ms, "ms", ("the reader alone", load.reader_ms));
+        let name = format!("load in {partitions}, written by views");
+        figures.add_beside(name, load.written_bytes / 1e6, "MB", ("their size", load.kept_bytes / 1e6));
+    }
 }
 
 /// Returns the medians of each cluster.
@@ -160,7 +198,7 @@ fn add_rows(figures: &mut Figures, args: &Args, name: &str, spent: &[Spent]) {
         let floor = &spent[0];
         figures.add_to_row(&row, "busiest", own.busiest_ms(), "ms", Some((FLOOR, floor.busiest_ms())));
         figures.add_to_row(&row, "api node", own.cpu_ms[1], "ms", None);
-        figures.add_to_row(&row, "busiest view", highest(&own.cpu_ms[2..]), "ms", None);
+        figures.add_to_row(&row, "busiest view", own.busiest_view_ms(), "ms", Some((FLOOR, floor.busiest_view_ms())));
         figures.add_to_row(&row, "all", own.all_ms(), "ms", Some((FLOOR, floor.all_ms())));
         figures.add_to_row(&row, "sent", own.bytes / 1e3, "kB", None);
         figures.add_to_row(&row, "to views", own.requests, "requests", None);
@@ -211,6 +249,10 @@ impl Spent {
 
     fn busiest_ms(&self) -> f64 {
         highest(&self.cpu_ms)
+    }
+
+    fn busiest_view_ms(&self) -> f64 {
+        highest(&self.cpu_ms[2..])
     }
 
     fn all_ms(&self) -> f64 {

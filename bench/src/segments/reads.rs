@@ -6,7 +6,7 @@ use crate::figures::Figures;
 use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_segments::{Lifetimes, Order, Table};
-use beam_view::storage::{Job, Selection, StorageError, Store};
+use beam_view::storage::{Activity, Job, Selection, StorageError, Store};
 use beam_wire::{LogIndex, TermId};
 use hdrhistogram::Histogram;
 use std::sync::Arc;
@@ -85,7 +85,7 @@ impl View {
         for turn in 0..4 {
             let (is_busy, done) = (turn % 2 == 1, &Arc::new(AtomicBool::new(turn % 2 == 0)));
             std::thread::scope(|threads| {
-                let jobs: [NextJob; 2] = [|store| store.next_job(false), Store::rewrite_job];
+                let jobs: [NextJob; 2] = [|store| store.next_job(Activity::Writing), Store::rewrite_job];
                 let working = jobs.map(|next| threads.spawn(move || runtime.block_on(self.work(next, done))));
                 let measured = (turn * ROUNDS / 2..(turn + 1) * ROUNDS / 2).try_for_each(|round| {
                     // As a view does about once a second.

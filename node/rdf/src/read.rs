@@ -8,20 +8,22 @@ use super::convert;
 pub use super::format::Format;
 pub use allowance::Allowance;
 use beam_wire::command::Builder;
-use beam_wire::env::{Size, Sizes};
-use beam_wire::settings::DEFAULT_GRAPH;
+use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::term::{Term, TermError};
 use budget::Budget;
 pub use encoding::Encoding;
 pub use labels::FileNumber;
 use labels::Labels;
+use lines::{Lines, SomeLines};
 use oxiri::Iri;
 use oxrdfio::RdfFormat;
 pub use progress::Progress;
+pub(crate) use source::Source;
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use text::Place;
 use url::Url;
 
@@ -31,12 +33,13 @@ mod compression;
 mod encoding;
 mod jsonld;
 mod labels;
-mod lines;
+pub(crate) mod lines;
 mod nesting;
 pub mod patch;
-mod plain;
+pub(crate) mod plain;
 mod progress;
 mod shape;
+mod source;
 mod statements;
 mod text;
 mod turtle;
@@ -45,8 +48,10 @@ mod xml;
 
 /// Size of reads from a file: large ones keep the decompressor busy.
 const BUFFER_BYTES: usize = 256 * 1024;
-/// Text that is parsed at a time: enough to make the cost of a new parser irrelevant.
+/// Text that is read at a time.
 const PART_BYTES: usize = 256 * 1024;
+/// The size at which a [`Chunk`] ends, however few facts it has. Several are in memory at a time.
+const CHUNK_BYTES: usize = 8 << 20;
 /// How much of a part above [`Size::FilePartBytes`] is reported.
 const EXCERPT_BYTES: usize = 100;
 
@@ -113,21 +118,22 @@ pub struct Options {
 
 /// The facts of one file, in its order, and the errors in between. After an error without [`ReadError::skipped`] it ends.
 pub struct Quads {
-    file: String,
+    pub(crate) source: Arc<Source>,
     parser: Option<Box<dyn Parser>>,
     /// What the parser found last.
     found: std::vec::IntoIter<Found>,
-    graph: Option<Term>,
-    /// Relative IRIs are errors, but would not be with a base.
-    lacks_base: bool,
-    /// How its sender names an encoding.
-    encoding_example: &'static str,
     /// Terms that begin with this were relative in the file, if the caller gave no base.
     directory: Option<String>,
-    labels: Labels,
     size: Option<u64>,
     progress: Progress,
-    pub(super) sizes: Sizes,
+}
+
+/// A piece of a file that any thread can make into batches.
+pub(crate) enum Chunk {
+    /// Lines that are not parsed yet.
+    Lines(SomeLines),
+    /// The facts of a format whose parts depend on each other, and the errors in between.
+    Parsed(Vec<Result<Quad, ReadError>>),
 }
 
 /// Opens a file, or stdin for `-`, with default [`Options`] except for the format. `load` distinguishes the blank nodes of this file from all
@@ -256,8 +262,8 @@ impl Options {
         let lacks_base = base.is_none() && may_be_relative;
         let budget = Budget::new(allowance, self.sizes.clone());
         let parser: Box<dyn Parser> = match format {
-            Format::NTriples => Box::new(lines::Lines::new(RdfFormat::NTriples, text, self.sizes.clone())),
-            Format::NQuads => Box::new(lines::Lines::new(RdfFormat::NQuads, text, self.sizes.clone())),
+            Format::NTriples => Box::new(Lines::new(RdfFormat::NTriples, text, self.sizes.clone())),
+            Format::NQuads => Box::new(Lines::new(RdfFormat::NQuads, text, self.sizes.clone())),
             Format::Turtle => Box::new(turtle::Turtle::new(false, base, text, budget, progress.clone())),
             Format::TriG => Box::new(turtle::Turtle::new(true, base, text, budget, progress.clone())),
             Format::RdfXml => Box::new(xml::Xml::new(base, text, budget, progress.clone())),
@@ -272,18 +278,14 @@ impl Options {
                 Box::new(jsonld::JsonLd::new(base, sources, text, budget, progress.clone()))
             }
         };
+        let (graph, sizes) = (self.graph.clone(), self.sizes.clone());
         Ok(Quads {
-            file: file.into(),
+            source: Arc::new(Source { file: file.into(), graph, lacks_base, encoding_example, labels, sizes }),
             parser: Some(parser),
             found: Vec::new().into_iter(),
-            graph: self.graph.clone(),
-            lacks_base,
-            encoding_example,
             directory: directory.filter(|_| self.base.is_none() && may_be_relative).and_then(url),
-            labels,
             size: None,
             progress,
-            sizes: self.sizes.clone(),
         })
     }
 }
@@ -317,8 +319,16 @@ fn failure(file: &str, message: String) -> ReadError {
 
 /// Parses a text in parts.
 trait Parser: Send {
-    /// What the next part has: facts in their order, and errors. `None` at the end. An error means that the rest can't be read.
+    /// What the next part has: facts in their order, and errors. `None` at the end.
     fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid>;
+
+    /// Lets it parse on all cores, if it can.
+    fn use_cores(&mut self, _env: &Env) {}
+
+    /// Itself, if each fact has a line of its own.
+    fn as_lines(&mut self) -> Option<&mut Lines> {
+        None
+    }
 }
 
 type Found = Result<Quad, Invalid>;
@@ -363,7 +373,7 @@ fn check_term(term: &Term) -> Result<(), TermError> {
 }
 
 /// The message for a fact above the limit.
-pub(super) fn fact_too_large(quad: &Quad, bytes: usize, sizes: &Sizes) -> String {
+pub(crate) fn fact_too_large(quad: &Quad, bytes: usize, sizes: &Sizes) -> String {
     let subject = convert::to_oxrdf(&quad.fact[0]).map_or_else(|_| "a subject".into(), |term| term.to_string());
     let subject: String = subject.chars().take(EXCERPT_BYTES).collect();
     format!("a fact about {subject} has {bytes} bytes; the limit is {}", sizes.get(Size::FileFactBytes))
@@ -401,37 +411,47 @@ impl Quads {
 
     /// The file's name, for messages.
     pub fn file(&self) -> &str {
-        &self.file
+        &self.source.file
     }
 
     /// The number in the labels of the file's blank nodes.
     pub fn number(&self) -> FileNumber {
-        self.labels.number()
+        self.source.labels.number()
     }
 
     /// An error about a fact that is well-formed but can't be stored.
     pub fn refuse(&self, message: String) -> ReadError {
-        ReadError { skipped: Some(String::new()), ..failure(&self.file, message) }
+        self.source.refuse(message)
     }
 
-    fn error(&self, Invalid { place, mut message, skipped }: Invalid) -> ReadError {
-        if self.lacks_base && message.ends_with("No scheme found in an absolute IRI") {
-            message += ": add --base IRI, which relative IRIs are relative to";
+    /// Lets the parser use all cores.
+    pub(crate) fn use_cores(&mut self, env: &Env) {
+        if let Some(parser) = &mut self.parser {
+            parser.use_cores(env);
         }
-        if message.contains("UTF-8") {
-            message = format!("this is not UTF-8: name the encoding, for example {}", self.encoding_example);
-        }
-        let (line, column) = (place.map(|place| place.line), place.map(|place| place.column));
-        ReadError { file: self.file.clone(), line, column, message, skipped }
     }
 
-    fn finish(&mut self, mut quad: Quad) -> Result<Quad, ReadError> {
-        let renamed = quad.fact.iter_mut().chain(&mut quad.graph).try_for_each(|term| self.labels.rename(term));
-        renamed.map_err(|error| failure(&self.file, format!("reading failed: {error}")))?;
-        // Apache Jena writes this name for the default graph.
-        if quad.graph.as_ref().is_none_or(|graph| matches!(graph, Term::Iri(iri) if iri == DEFAULT_GRAPH)) {
-            quad.graph.clone_from(&self.graph);
+    /// The next piece of the file, with up to so many facts; none at its end.
+    pub(crate) fn chunk(&mut self, facts_max: usize) -> Option<Chunk> {
+        if let Some(lines) = self.parser.as_mut()?.as_lines().filter(|_| self.found.len() == 0) {
+            return lines.cut(facts_max).map(Chunk::Lines);
         }
+        let (mut found, mut bytes) = (Vec::new(), 0);
+        while found.len() < facts_max
+            && bytes < CHUNK_BYTES
+            && let Some(next) = self.next()
+        {
+            bytes += match &next {
+                Ok(quad) => Builder::bytes_of(&quad.fact, quad.graph.as_ref()),
+                Err(error) => error.skipped.as_ref().map_or(0, String::len),
+            };
+            found.push(next);
+        }
+        (!found.is_empty()).then_some(Chunk::Parsed(found))
+    }
+
+    fn finish(&mut self, quad: Quad) -> Result<Quad, ReadError> {
+        let quad = self.source.place(quad)?;
         if let Some(directory) = &self.directory {
             let is_relative = |term: &Term| matches!(term, Term::Iri(iri) if iri.starts_with(directory));
             if quad.fact.iter().chain(&quad.graph).any(is_relative) {
@@ -450,7 +470,7 @@ impl Iterator for Quads {
         loop {
             let result = match self.found.next() {
                 Some(Ok(quad)) => self.finish(quad),
-                Some(Err(invalid)) => Err(self.error(invalid)),
+                Some(Err(invalid)) => Err(self.source.error(invalid)),
                 None => match self.parser.as_mut()?.next() {
                     Ok(Some(found)) => {
                         self.found = found.into_iter();
@@ -460,7 +480,7 @@ impl Iterator for Quads {
                         self.parser = None;
                         return None;
                     }
-                    Err(invalid) => Err(self.error(invalid)),
+                    Err(invalid) => Err(self.source.error(invalid)),
                 },
             };
             if matches!(&result, Err(error) if error.skipped.is_none()) {

@@ -305,10 +305,14 @@ impl Generator {
             (Size::JoinSteps, 3),
             (Size::EntryFacts, 2),
             (Size::ReadPaths, 4),
+            (Size::BoundGraphs, 1),
+            (Size::FragmentIds, 6),
         ];
         let mut sizes = Sizes::tiny();
+        // These draws have a chance of their own, so that a new size changes no data and no request.
+        let mut keeps_usual = StdRng::seed_from_u64(self.chance.random());
         for size in Size::ALL {
-            if self.chance.random_ratio(1, 16) {
+            if keeps_usual.random_ratio(1, 16) {
                 sizes = sizes.with(*size, Sizes::default().get(*size));
             }
         }

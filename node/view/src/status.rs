@@ -11,6 +11,7 @@ use beam_wire::message::view::{
 };
 use beam_wire::{Epoch, LogIndex, Version};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -25,6 +26,8 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 pub struct SharedStatus {
     serves: Vec<Served>,
     state: Watched<State>,
+    /// The highest index that a call has waited for. It is no part of the state, whose changes wake all calls.
+    awaited: AtomicU64,
 }
 
 struct State {
@@ -83,7 +86,7 @@ impl SharedStatus {
             failure: None,
             damage: None,
         };
-        SharedStatus { serves, state: Watched::new(state) }
+        SharedStatus { serves, state: Watched::new(state), awaited: AtomicU64::new(0) }
     }
 
     /// Sets what is applied.
@@ -357,6 +360,11 @@ impl SharedStatus {
         self.reached(env, index, deadline, |applied| applied.judged).await
     }
 
+    /// Whether a call has waited for this index, or for a later one.
+    pub fn is_awaited(&self, index: LogIndex) -> bool {
+        self.awaited.load(Ordering::Relaxed) >= index.0
+    }
+
     async fn reached(
         &self,
         env: &Env,
@@ -368,6 +376,10 @@ impl SharedStatus {
         if reached() >= index {
             return Ok(());
         }
+        // A call for an index beyond the log must not hurry the view for ever.
+        let committed = self.state.read(|state| state.committed);
+        self.awaited.fetch_max(index.min(committed.next()).0, Ordering::Relaxed);
+
         let deadline = deadline.unwrap_or_else(|| env.now() + WAIT_MAX);
         let waited = self.state.wait_for(|state| match &state.problem {
             _ if of(&state.applied) >= index => Some(Ok(())),

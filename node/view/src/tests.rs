@@ -115,7 +115,8 @@ pub(super) fn while_merging<T>(store: &Store, chance: &mut StdRng, change: impl 
             PruneStep::Job(job) => Some(job),
             PruneStep::Wait | PruneStep::Done => None,
         },
-        resting => store.next_job(resting == 2).unwrap(),
+        2 => store.next_job(super::storage::Activity::Resting).unwrap(),
+        _ => store.next_job(super::storage::Activity::Writing).unwrap(),
     };
     let write = |job: super::storage::Job| job.write(&|| false).unwrap();
     let (written, changed) = match chance.random_bool(0.5) {

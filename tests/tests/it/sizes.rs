@@ -38,8 +38,9 @@ fn every_size_is_crossed() {
 async fn story(world: SimWorld) -> Result<()> {
     // An export divides what a copy writes at a time, so that must be more than a batch of the export.
     let sizes = Sizes::tiny().with(Size::CopyWriteRecords, 64);
-    // The views are too large to be merged into one layer, or to number all their layers.
+    // The views are too large to be merged into one layer, to number all their layers, or to be cut.
     let sizes = sizes.with(Size::MergedIds, 400).with(Size::NumberedIds, 400);
+    let sizes = sizes.with(Size::CutRows, 100).with(Size::LoadLayers, 2);
     let mut cluster = SimCluster::start(world.with_sizes(sizes.clone()), 0.0, one_datacenter).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;
@@ -114,13 +115,13 @@ fn one_datacenter(topology: &mut Topology) {
     topology.view.history = Some(RETAINED);
 }
 
-/// Loads the facts from a file that also has a fact and a line above the limits. Both are skipped.
+/// Loads the facts from a file of Turtle that also has a fact and a statement above the limits. Both are skipped.
 async fn load_file(client: &Client, facts: &[String], sizes: &Sizes) -> Result<()> {
     let too_long = |size| format!("<urn:long> <urn:says> \"{}\" .\n", "x".repeat(sizes.get(size)));
-    let file = tempfile::NamedTempFile::with_suffix(".nt")?;
+    let file = tempfile::NamedTempFile::with_suffix(".ttl")?;
     std::fs::write(&file, too_long(Size::FileFactBytes) + &too_long(Size::FilePartBytes) + &facts.join("\n"))?;
     let quads = Options { sizes: sizes.clone(), ..Options::default() }.open(file.path(), Some(1))?;
-    let loaded = load(client, batches(quads, 100).skip_invalid(|_| Ok(())), 4, |_| {}).await?;
+    let loaded = load(client, batches(quads, 20).skip_invalid(|_| Ok(())), 4, |_| {}).await?;
     ensure!(loaded.facts == facts.len() as u64, "{} facts were loaded", loaded.facts);
     Ok(())
 }

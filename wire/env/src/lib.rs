@@ -275,6 +275,12 @@ impl Env {
         if self.is_simulated() { own() } else { tasks::fork_join(threads, stack_bytes, help, own) }
     }
 
+    /// The number of cores that this process may use. A simulation has one.
+    #[doc(hidden)]
+    pub fn cores(&self) -> usize {
+        if self.is_simulated() { 1 } else { std::thread::available_parallelism().map_or(1, usize::from) }
+    }
+
     /// The job and its outcome are boxed, so that tokio's task is compiled once, and not for each closure of the program.
     fn run_blocking(&self, priority: Priority, job: Job) -> BoxFuture<'_, Outcome> {
         #[cfg(feature = "sim")]

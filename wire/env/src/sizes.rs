@@ -67,6 +67,8 @@ sizes! {
     CopyChunkBytes = 200 << 10, tiny 250;
     /// A copy writes after this many records, some 10 MB for each order. Smaller writes would leave more segments to merge.
     CopyWriteRecords = 128 << 10, tiny 12;
+    /// A view with more rows does not cut its files, but sends rows. Usually the room on its disk decides.
+    CutRows = usize::MAX, tiny 1 << 20;
     /// The bytes of a chunk of rows of an image, without its last row.
     ImageChunkBytes = 200 << 10, tiny 500;
 
@@ -134,6 +136,15 @@ sizes! {
     PathPairBytes = usize::MAX, tiny 4 << 10;
     /// A query with more facts leaves the threads of the network, because its tables grow and are sorted without a pause.
     NetworkFacts = 1 << 20, tiny 64;
+
+    /// The bytes of Turtle that one thread parses at a time: enough to make the cost of a new parser irrelevant.
+    TurtleBytes = 256 << 10, tiny 128;
+    /// The bytes of commands, before compression, that a view with all facts applies in one run: some 200,000 facts.
+    RunBytes = 6 << 20, tiny 8 << 10;
+    /// Entries of so many bytes that arrive faster than a view applies them are taken for a load.
+    LoadEntryBytes = 16 << 10, tiny 1 << 10;
+    /// During a load, a view merges large layers only once it has so many, and so writes most rows only twice.
+    LoadLayers = 24, tiny 7;
 }
 
 /// A value for each [`Size`], and which of them were reached. Clones share that.

@@ -69,13 +69,13 @@ pub fn add(samples: &mut Samples) {
 
     let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
     let ViewPieceOf { piece, query, memory_bytes } = piece;
-    let options =
-        PartialOptions { centre: Some("v3".into()), is_select: true, ranges: vec![beam_wire::Range::partition(1, 4)] };
+    let options = PartialOptions { centre: Some("v3".into()), is_select: true, ranges: Vec::new() };
     let wanted = Default::default();
-    request(
-        samples,
-        FragmentRequest { at, range: piece.range, fragment: piece.piece, query, memory_bytes, wanted, options },
-    );
+    let mut fragment =
+        FragmentRequest { at, range: piece.range, fragment: piece.piece, query, memory_bytes, wanted, options };
+    request(samples, fragment.clone());
+    fragment.options.ranges = vec![Range::partition(1, 4)];
+    samples.text("FragmentRequest", "ranges", hex(&Encoded::of(&fragment).bytes()));
     let id = beam_wire::TermId([1; 17]);
     samples.add("rows", FragmentReply::Rows(Default::default()));
     samples.add("terms", FragmentReply::Terms(vec![(id, vec![0, 1, b'a'].into())]));

@@ -48,7 +48,7 @@ impl Cores {
 
     /// Those that this process may use. A simulation has one.
     pub fn of(env: &Env) -> Cores {
-        Cores::new(if env.is_simulated() { 1 } else { std::thread::available_parallelism().map_or(1, usize::from) })
+        Cores::new(env.cores())
     }
 
     /// Counts the calling thread until the result is dropped. It never waits.

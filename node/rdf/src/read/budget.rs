@@ -49,7 +49,8 @@ pub(super) enum Excess {
     Cancelled,
 }
 
-/// What the parser of one document may still use.
+/// What the parser of one document may still use. A clone counts by itself.
+#[derive(Clone)]
 pub(super) struct Budget {
     allowance: Allowance,
     steps_spent: Cell<usize>,
@@ -78,6 +79,10 @@ impl Budget {
     /// Earns the steps of text that the document includes from another file.
     pub(super) fn include(&self, text_bytes: usize) {
         self.included_bytes.set(self.included_bytes.get().saturating_add(text_bytes));
+    }
+
+    pub(super) fn steps_spent(&self) -> usize {
+        self.steps_spent.get()
     }
 
     /// Takes steps, before they are made.

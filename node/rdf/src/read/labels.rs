@@ -8,7 +8,7 @@ use beam_wire::term::is_label;
 use std::fs::File;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The number that distinguishes the blank nodes of a file from all others.
 #[derive(Clone, Debug, Default)]
@@ -29,8 +29,8 @@ impl From<u64> for FileNumber {
 
 pub(super) struct Labels {
     number: FileNumber,
-    /// The file, if its content determines the number; and what else does.
-    content: Option<(PathBuf, String)>,
+    /// The file, if its content determines the number; and what else does. The thread that hashes it holds the lock.
+    content: Option<Mutex<(PathBuf, String)>>,
     /// Only nodes without a label that a database could have are renamed.
     keeps_labels: bool,
 }
@@ -43,7 +43,7 @@ impl Labels {
     /// Hashes the content when the first blank node is met: many large files have none. `seed`: the same file has other nodes with another
     /// seed.
     pub(super) fn of_content(path: PathBuf, seed: String) -> Labels {
-        Labels { number: FileNumber::default(), content: Some((path, seed)), keeps_labels: false }
+        Labels { number: FileNumber::default(), content: Some(Mutex::new((path, seed))), keeps_labels: false }
     }
 
     pub(super) fn keeping(self) -> Labels {
@@ -76,15 +76,18 @@ impl Labels {
     }
 
     fn load(&self) -> io::Result<u64> {
-        match (self.number.get(), &self.content) {
-            (Some(number), _) => Ok(number),
-            (None, Some((path, seed))) => {
-                let mut hasher = blake3::Hasher::new();
-                hasher.update(seed.as_bytes()).update(&[0]).update_reader(File::open(path)?)?;
-                let bytes = hasher.finalize().as_bytes()[..8].try_into().expect("a hash has 32 bytes");
-                Ok(*self.number.0.get_or_init(|| u64::from_be_bytes(bytes)))
-            }
-            (None, None) => unreachable!("a number or a file is given"),
+        if let Some(number) = self.number.get() {
+            return Ok(number);
         }
+        let content = self.content.as_ref().expect("a number or a file is given");
+        let (path, seed) = &*content.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(number) = self.number.get() {
+            return Ok(number);
+        }
+
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(seed.as_bytes()).update(&[0]).update_reader(File::open(path)?)?;
+        let bytes = hasher.finalize().as_bytes()[..8].try_into().expect("a hash has 32 bytes");
+        Ok(*self.number.0.get_or_init(|| u64::from_be_bytes(bytes)))
     }
 }

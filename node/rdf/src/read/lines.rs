@@ -1,7 +1,8 @@
 //! N-Triples and N-Quads: one fact per line, so an invalid line never affects others.
 
 use super::text::{Place, Text};
-use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, Parser, Quad, check, nesting, plain, too_large};
+use super::{CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, PART_BYTES, Parser, Quad, ReadError, Source};
+use super::{check, nesting, plain, too_large};
 use beam_wire::env::{Size, Sizes};
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
@@ -14,38 +15,155 @@ pub(super) struct Lines {
     text: Text,
     /// How much of the text consists of complete lines.
     complete_bytes: usize,
-    parser: RdfParser,
+    format: RdfFormat,
+}
+
+/// Complete lines, cut from their file.
+pub(crate) struct SomeLines {
+    text: Vec<u8>,
+    /// The number of the first one.
+    first: u64,
+    format: RdfFormat,
+    /// Why the next line could not be read.
+    failure: Option<Box<Invalid>>,
+}
+
+/// A line with its end.
+#[derive(Clone, Copy)]
+pub(crate) struct Line<'t> {
+    text: &'t [u8],
+    number: u64,
+    format: RdfFormat,
 }
 
 impl Lines {
     pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>, sizes: Sizes) -> Lines {
-        Lines { sizes, text: Text::new(text), complete_bytes: 0, parser: RdfParser::from_format(format) }
+        Lines { sizes, text: Text::new(text), complete_bytes: 0, format }
     }
 
-    /// Parses some of the complete lines, and passes them.
-    fn parse(&mut self) -> Vec<Found> {
-        let (lines, mut end) = (&self.text.bytes()[..self.complete_bytes], 0);
-        let (mut found, has_graphs) = (Vec::with_capacity(LINES_MAX), self.parser.format().supports_datasets());
-        for (line, number) in split(lines).zip(self.text.place().line..).take(LINES_MAX) {
-            end += line.len();
-            let short = str::from_utf8(line).ok().filter(|line| line.len() < PART_BYTES);
-            if let Some(quad) = short.and_then(|line| plain::parse(line, has_graphs)) {
-                found.push(Ok(quad));
-                continue;
+    /// The next lines, of which up to so many may have a fact; none at the end.
+    pub(super) fn cut(&mut self, facts_max: usize) -> Option<SomeLines> {
+        let mut cut = SomeLines { text: Vec::new(), first: self.text.place().line, format: self.format, failure: None };
+        let mut facts = 0;
+        while facts < facts_max && cut.text.len() < CHUNK_BYTES {
+            match self.complete() {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(invalid) => return Some(SomeLines { failure: Some(Box::new(invalid)), ..cut }),
             }
-            // Joined files have byte-order marks within.
-            let line = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line);
-            match parse_line(&self.parser, line, &self.sizes) {
-                Ok(quads) => found.extend(quads.into_iter().map(Ok)),
-                Err((column, message)) => {
-                    found.push(Err(Invalid::part(Place { line: number, column }, message, line)));
+            let (complete, mut end) = (&self.text.bytes()[..self.complete_bytes], 0);
+            for line in split(complete) {
+                end += line.len();
+                facts += usize::from(!matches!(line.trim_ascii_start(), [] | [b'#', ..]));
+                if facts == facts_max {
+                    break;
                 }
             }
+            cut.text.extend_from_slice(&complete[..end]);
+            self.pass(end);
         }
-        self.text.pass(end);
-        self.complete_bytes -= end;
-        found
+        (!cut.text.is_empty()).then_some(cut)
     }
+
+    /// Reads until the text begins with complete lines. Returns false at its end. A line that is too long is skipped.
+    fn complete(&mut self) -> Result<bool, Invalid> {
+        let mut wanted = PART_BYTES;
+        while self.complete_bytes == 0 {
+            self.text.fill(wanted);
+            let bytes = self.text.bytes();
+            self.complete_bytes = match self.text.has_ended() && !self.text.has_failed() {
+                true => bytes.len(),
+                false => last_end(bytes),
+            };
+            if self.complete_bytes > 0 {
+                break;
+            }
+            if self.text.has_ended() {
+                let ended = self.text.end::<()>();
+                // What is left is a part of a line.
+                self.text.pass(self.text.bytes().len());
+                return ended.map(|_| false);
+            }
+            if bytes.len() >= self.sizes.get(Size::FilePartBytes) {
+                let error = Invalid::part(self.text.place(), too_large("line", &self.sizes), &bytes[..EXCERPT_BYTES]);
+                self.text.skip_until(|bytes, _| bytes.iter().position(|c| *c == b'\n').map(|at| at + 1));
+                return Err(error);
+            }
+            wanted = (2 * wanted).min(self.sizes.get(Size::FilePartBytes));
+        }
+        Ok(true)
+    }
+
+    fn pass(&mut self, bytes: usize) {
+        self.text.pass(bytes);
+        self.complete_bytes -= bytes;
+    }
+}
+
+impl Parser for Lines {
+    fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
+        if !self.complete()? {
+            return Ok(None);
+        }
+        let (mut found, mut end) = (Vec::with_capacity(LINES_MAX), 0);
+        let complete = &self.text.bytes()[..self.complete_bytes];
+        for line in numbered(complete, self.text.place().line, self.format).take(LINES_MAX) {
+            end += line.text.len();
+            line.parse(&self.sizes, |each| found.push(each));
+        }
+        self.pass(end);
+        Ok(Some(found))
+    }
+
+    fn as_lines(&mut self) -> Option<&mut Lines> {
+        Some(self)
+    }
+}
+
+impl SomeLines {
+    pub fn iter(&self) -> impl Iterator<Item = Line<'_>> {
+        numbered(&self.text, self.first, self.format)
+    }
+
+    /// Takes the error that follows the lines.
+    pub fn take_failure(&mut self, source: &Source) -> Option<ReadError> {
+        self.failure.take().map(|invalid| source.error(*invalid))
+    }
+}
+
+impl<'t> Line<'t> {
+    pub fn bytes(self) -> usize {
+        self.text.len()
+    }
+
+    /// The texts of its terms, if it is a [`plain`] line.
+    pub fn words(self) -> Option<plain::Words<'t>> {
+        let short = str::from_utf8(self.text).ok().filter(|line| line.len() < PART_BYTES)?;
+        plain::words(short, self.format.supports_datasets())
+    }
+
+    /// Calls `each` with its fact as the database gets it, or with its error.
+    pub fn read(self, source: &Source, mut each: impl FnMut(Result<Quad, ReadError>)) {
+        self.parse(&source.sizes, |found| {
+            each(found.map_err(|invalid| source.error(invalid)).and_then(|quad| source.place(quad)));
+        });
+    }
+
+    fn parse(self, sizes: &Sizes, mut each: impl FnMut(Found)) {
+        if let Some(quad) = self.words().and_then(plain::Words::into_quad) {
+            return each(Ok(quad));
+        }
+        // Joined files have byte-order marks within.
+        let line = self.text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(self.text);
+        match parse_line(&RdfParser::from_format(self.format), line, sizes) {
+            Ok(quads) => quads.into_iter().for_each(|quad| each(Ok(quad))),
+            Err((column, message)) => each(Err(Invalid::part(Place { line: self.number, column }, message, line))),
+        }
+    }
+}
+
+fn numbered(text: &[u8], first: u64, format: RdfFormat) -> impl Iterator<Item = Line<'_>> {
+    split(text).zip(first..).map(move |(text, number)| Line { text, number, format })
 }
 
 /// The fact of a line, if it has one; or the column of the first error and its message.
@@ -86,33 +204,6 @@ fn split(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
         text = rest;
         Some(line).filter(|line| !line.is_empty())
     })
-}
-
-impl Parser for Lines {
-    fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
-        let mut wanted = PART_BYTES;
-        while self.complete_bytes == 0 {
-            self.text.fill(wanted);
-            let bytes = self.text.bytes();
-            self.complete_bytes = match self.text.has_ended() && !self.text.has_failed() {
-                true => bytes.len(),
-                false => last_end(bytes),
-            };
-            if self.complete_bytes > 0 {
-                break;
-            }
-            if self.text.has_ended() {
-                return self.text.end();
-            }
-            if bytes.len() >= self.sizes.get(Size::FilePartBytes) {
-                let error = Invalid::part(self.text.place(), too_large("line", &self.sizes), &bytes[..EXCERPT_BYTES]);
-                self.text.skip_until(|bytes, _| bytes.iter().position(|c| *c == b'\n').map(|at| at + 1));
-                return Ok(Some(vec![Err(error)]));
-            }
-            wanted = (2 * wanted).min(self.sizes.get(Size::FilePartBytes));
-        }
-        Ok(Some(self.parse()))
-    }
 }
 
 /// The end of the last complete line. A carriage return at the end may belong to a line feed that follows.

@@ -2,6 +2,9 @@
 //!
 //! Many statements are parsed together, because each parser must be given all prefixes. If one of them is invalid, or they need too
 //! much memory together, the next part has one statement, and each part after it twice as many as the one before.
+//! `turtle/parallel.rs` parses several parts at a time, as long as they are valid and declare nothing.
+
+mod parallel;
 
 use super::budget::{Budget, Excess, Facts, PART_MEMORY_BYTES};
 use super::shape::{Declared, PREFIX_BYTES, Shape};
@@ -9,7 +12,7 @@ use super::statements::{Graph, Statements};
 use super::text::{Place, Text};
 use super::unnamed::Unnamed;
 use super::{Found, Invalid, PART_BYTES, Parser, Progress, check, excerpt, nesting, too_large};
-use beam_wire::env::Size;
+use beam_wire::env::{Env, Size};
 use beam_wire::term::DEPTH_MAX;
 use oxttl::TriGParser;
 use oxttl::trig::SliceTriGParser;
@@ -30,6 +33,16 @@ pub(super) struct Turtle {
     progress: Progress,
     /// How many statements the next part may have.
     statements_max: usize,
+    /// Set if it may parse on all cores.
+    env: Option<Env>,
+}
+
+/// All that parsing a part depends on.
+struct Surroundings<'a> {
+    context: &'a Context,
+    graph: Option<&'a Graph>,
+    has_graphs: bool,
+    budget: &'a Budget,
 }
 
 /// What the statements before have declared.
@@ -39,7 +52,7 @@ struct Context {
     sizes: Declared,
 }
 
-/// Complete statements at the beginning of the text.
+/// Complete statements.
 struct Part {
     bytes: usize,
     statements: usize,
@@ -68,13 +81,16 @@ impl From<Excess> for Fault {
 impl Parser for Turtle {
     fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
         // With many prefixes, parts must be long enough to pay for their parsers.
-        let part_bytes = PART_BYTES.max(self.context.sizes.prefixes / 8);
+        let part_bytes = self.budget.sizes.get(Size::TurtleBytes).max(self.context.sizes.prefixes / 8);
+        if let Some(found) = self.read_in_parallel(part_bytes) {
+            return Ok(Some(found));
+        }
         if self.text.bytes().len() < part_bytes / 2 {
             self.text.fill(part_bytes);
         }
         let mut statements = Statements::within(self.graph.clone());
         loop {
-            if let Some(part) = self.find_part(&mut statements, part_bytes) {
+            if let Some(part) = self.find_part(0, &mut statements, part_bytes) {
                 return self.read(part).map(Some);
             }
             if self.text.has_ended() {
@@ -86,6 +102,10 @@ impl Parser for Turtle {
             }
             self.text.fill((bytes + PART_BYTES).min(self.budget.sizes.get(Size::FilePartBytes)));
         }
+    }
+
+    fn use_cores(&mut self, env: &Env) {
+        self.env = Some(env.clone());
     }
 }
 
@@ -107,12 +127,13 @@ impl Turtle {
             budget,
             progress,
             statements_max: usize::MAX,
+            env: None,
         }
     }
 
-    /// None if the text that was read has no complete statement.
-    fn find_part(&self, statements: &mut Statements, part_bytes: usize) -> Option<Part> {
-        let (text, is_all) = (self.text.bytes(), self.text.has_ended());
+    /// The part that begins after so many bytes; none if the text that was read has no complete statement there.
+    fn find_part(&self, start: usize, statements: &mut Statements, part_bytes: usize) -> Option<Part> {
+        let (text, is_all) = (&self.text.bytes()[start..], self.text.has_ended());
         let (mut bytes, mut count) = (0, 0);
         // The search may have seen the beginning of a further statement, which must not count.
         let mut shape = Shape::default();
@@ -141,7 +162,13 @@ impl Turtle {
         let text = whole.trim_ascii_start();
         let place = self.text.place().after(&whole[..whole.len() - text.len()]);
         let mut context = None;
-        let found = match self.parse(text, place, &part, &mut context) {
+        let surroundings = Surroundings {
+            context: &self.context,
+            graph: self.graph.as_ref(),
+            has_graphs: self.has_graphs,
+            budget: &self.budget,
+        };
+        let found = match surroundings.parse(text, place, &part, &mut context) {
             Ok(facts) => {
                 let has_room = facts.has_room();
                 let mut quads = facts.into_quads();
@@ -185,10 +212,38 @@ impl Turtle {
         self.graph = part.graph_after;
     }
 
+    /// Skips a statement that is too long to be held, of which `statements` has seen the beginning.
+    fn skip_statement(&mut self, mut statements: Statements) -> Invalid {
+        let bytes = self.text.bytes();
+        let statement = bytes.trim_ascii_start();
+        let place = self.text.place().after(&bytes[..bytes.len() - statement.len()]);
+        let error = Invalid::part(place, too_large("statement", &self.budget.sizes), excerpt(statement));
+        self.text.skip_until(|bytes, is_all| {
+            let end = statements.next(bytes, is_all);
+            statements.removed(end.unwrap_or(bytes.len()));
+            end
+        });
+        self.graph = statements.graph().cloned();
+        self.graph_is_invalid &= self.graph.is_some();
+        error
+    }
+
+    fn end(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
+        match self.graph.take() {
+            Some(_) if !self.text.has_failed() => {
+                let message = "the file ends within a graph: its closing brace is missing".into();
+                Ok(Some(vec![Err(Invalid::part(self.text.place(), message, b""))]))
+            }
+            _ => self.text.end(),
+        }
+    }
+}
+
+impl<'a> Surroundings<'a> {
     /// The facts of the part with this text, if all are valid. `context` is set if it declares something, also before an error.
-    fn parse(&self, text: &[u8], place: Place, part: &Part, context: &mut Option<Context>) -> Result<Facts<'_>, Fault> {
+    fn parse(&self, text: &[u8], place: Place, part: &Part, context: &mut Option<Context>) -> Result<Facts<'a>, Fault> {
         let invalid = |message| Fault::Invalid { place, message, in_graph: false };
-        let before = self.graph.as_ref().map_or(Vec::new(), |graph| [graph, &b"{\n"[..]].concat());
+        let before = self.graph.map_or(Vec::new(), |graph| [graph, &b"{\n"[..]].concat());
         let after: &[u8] = if part.graph_after.is_some() { b"\n}" } else { b"" };
         let text = match before.is_empty() && after.is_empty() {
             true => Cow::Borrowed(text),
@@ -198,8 +253,8 @@ impl Turtle {
             return Err(invalid(nesting::message()));
         }
         let mut facts =
-            Facts::begin(&self.budget, part.shape.cost(text.len(), self.context.sizes), self.memory_max(part))?;
-        let mut parser = self.context.parser(&self.budget, invalid)?.for_slice(text.as_ref());
+            Facts::begin(self.budget, part.shape.cost(text.len(), self.context.sizes), self.memory_max(part))?;
+        let mut parser = self.context.parser(self.budget, invalid)?.for_slice(text.as_ref());
         let parsed = parser.try_for_each(|quad| match quad {
             Ok(quad) => match check(quad, &self.budget.sizes).map_err(invalid)? {
                 quad if quad.graph.is_some() && !self.has_graphs => {
@@ -225,32 +280,6 @@ impl Turtle {
     fn memory_max(&self, part: &Part) -> usize {
         let all = self.budget.memory_max(part.bytes);
         if part.statements == 1 { all } else { all.min(PART_MEMORY_BYTES + 16 * self.context.sizes.prefixes) }
-    }
-
-    /// Skips a statement that is too long to be held, of which `statements` has seen the beginning.
-    fn skip_statement(&mut self, mut statements: Statements) -> Invalid {
-        let bytes = self.text.bytes();
-        let statement = bytes.trim_ascii_start();
-        let place = self.text.place().after(&bytes[..bytes.len() - statement.len()]);
-        let error = Invalid::part(place, too_large("statement", &self.budget.sizes), excerpt(statement));
-        self.text.skip_until(|bytes, is_all| {
-            let end = statements.next(bytes, is_all);
-            statements.removed(end.unwrap_or(bytes.len()));
-            end
-        });
-        self.graph = statements.graph().cloned();
-        self.graph_is_invalid &= self.graph.is_some();
-        error
-    }
-
-    fn end(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
-        match self.graph.take() {
-            Some(_) if !self.text.has_failed() => {
-                let message = "the file ends within a graph: its closing brace is missing".into();
-                Ok(Some(vec![Err(Invalid::part(self.text.place(), message, b""))]))
-            }
-            _ => self.text.end(),
-        }
     }
 }
 

@@ -70,6 +70,10 @@ impl Writes {
                 let (_, of_subject) =
                     *subject.get_or_insert_with(|| (fact.subject, range(Space::Subject, fact.subject)));
                 let of_object = range(Space::Object, fact.object);
+                if of_subject.is_none() && of_object.is_none() {
+                    continue;
+                }
+
                 let fact = fact.fact(&transaction.ids);
                 let ranges = [of_subject, of_object.filter(|_| !frequent.has_fact(&fact))];
                 let write = Write { fact, ranges, index: *index, insert };

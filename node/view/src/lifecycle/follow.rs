@@ -6,36 +6,21 @@
 //! About once a second, another thread saves what is applied.
 
 use super::crashes::Crashes;
-use crate::apply::{Applied, Applier, ApplyError, Pace, Run, is_bulk};
+use super::queue::Queue;
+use crate::apply::{Applied, Applier, ApplyError, Pace, Run};
 use crate::disk_space::Reserve;
 use crate::error::{FailedEntries, ViewError, panic_text};
 use crate::status::SharedStatus;
 use crate::storage::{StorageError, Store};
-use beam_wire::command::Command;
 use beam_wire::env::Env;
-use beam_wire::message::log::{Entries, Entry};
+use beam_wire::message::log::Entries;
 use beam_wire::message::view::ViewState;
 use beam_wire::{CallError, LogIndex};
 use futures::{Stream, StreamExt};
-use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// The size limit of the commands in one run, in bytes before compression: some 100,000 facts. A run takes many times
-/// its size in memory, and a look-up of the newest version waits until the run ends.
-const RUN_BYTES: usize = 3 << 20;
-/// Entries in one run, whatever their size.
-const RUN_ENTRIES: usize = 4096;
-/// The size limit of queued commands, in bytes before compression: enough to keep the applying thread busy while the
-/// network delivers more.
-const QUEUE_BYTES: usize = 2 * RUN_BYTES;
-/// Entries of this size that arrive faster than they are applied are taken for a load. Its runs wait for more entries, since
-/// each becomes a segment that must be merged: for as long as these keep coming, up to a limit.
-const LOAD_ENTRY_BYTES: usize = 16 << 10;
-const LOAD_PAUSE: Duration = Duration::from_millis(40);
-const LOAD_WAIT_MAX: Duration = Duration::from_millis(300);
 
 /// How often what was applied is saved. A restart applies the entries since then again.
 const PERSIST_EVERY: Duration = Duration::from_secs(1);
@@ -45,13 +30,6 @@ const RESTING_AFTER: Duration = Duration::from_secs(2);
 
 /// How long a view whose disk is full keeps parts that it has just evicted or fetched.
 const EVICT_AFTER: Duration = Duration::from_secs(60);
-
-/// Entries that wait to be applied.
-struct Queue {
-    next: LogIndex,
-    entries: VecDeque<Entry>,
-    bytes: usize,
-}
 
 /// What the applying thread does.
 enum Work {
@@ -85,7 +63,7 @@ pub async fn follow(
         applier.set_pace(pace);
     }
     let applied_at_start = applier.applied().progress.applied;
-    let mut queue = Queue { next: applier.next(), entries: VecDeque::new(), bytes: 0 };
+    let mut queue = Queue::new(applier.next(), &store, env.now());
     let pace = applier.pace().clone();
     let mut idle = Some(applier);
     let mut busy = None;
@@ -98,15 +76,13 @@ pub async fn follow(
     // Settling takes turns with applying, so that neither waits for the other to end.
     let mut settled = false;
     let mut is_checkpointing = false;
-    // When entries last arrived, and until when the next run of a load may wait.
-    let (mut arrived, mut load_until) = (env.now(), env.now());
     let error = loop {
         if pace.entries_max(queue.next) == 0 {
             // The view goes on reading, to learn how far the log is, and whether it was recovered.
             queue.skip_all();
         }
-        let run_at = load_until.min(arrived + LOAD_PAUSE);
-        let waits = idle.is_some() && queue.bytes < RUN_BYTES && env.now() < run_at;
+        let run_at = queue.run_at(&status);
+        let waits = idle.is_some() && !queue.fills_a_run() && env.now() < run_at;
         if let Some(applier) = idle.take() {
             let applied = applier.applied().progress.applied;
             let has_resumed = applied > applied_at_start || target.is_some_and(|target| applier.next() > target);
@@ -135,21 +111,14 @@ pub async fn follow(
                 () if status.is_checkpoint_wanted() && applier.can_checkpoint() => Some(Work::Checkpoint),
                 () if applier.must_settle() => settle,
                 () if waits => None,
-                () if queue.entries.is_empty()
-                    && env.now() >= arrived + RESTING_AFTER
-                    && applier.wants_checkpoint() =>
-                {
+                () if queue.is_empty() && env.now() >= queue.arrived + RESTING_AFTER && applier.wants_checkpoint() => {
                     Some(Work::Checkpoint)
                 }
-                () if settled => queue.take_run(&pace).map(Work::Apply).or(settle),
-                () => settle.or_else(|| queue.take_run(&pace).map(Work::Apply)),
+                () if settled => queue.take_run(&pace, env.now()).map(Work::Apply).or(settle),
+                () => settle.or_else(|| queue.take_run(&pace, env.now()).map(Work::Apply)),
             };
             settled = matches!(work, Some(Work::Settle));
             is_checkpointing = matches!(work, Some(Work::Checkpoint));
-            if let Some(Work::Apply(run)) = &work {
-                let is_load = run.entries.iter().filter(|entry| bytes(entry) >= LOAD_ENTRY_BYTES).count() > 1;
-                load_until = env.now() + if is_load { LOAD_WAIT_MAX } else { Duration::ZERO };
-            }
             match work {
                 Some(work) => busy = Some(Box::pin(perform(env.clone(), applier, crashes.clone(), work))),
                 None => idle = Some(applier),
@@ -177,7 +146,7 @@ pub async fn follow(
                     Err(why) => break why.into(),
                 }
             }
-            more = log.next(), if queue.bytes < QUEUE_BYTES => {
+            more = log.next(), if queue.has_room() => {
                 let entries = match more {
                     Some(Ok(entries)) => entries,
                     ended => {
@@ -197,10 +166,7 @@ pub async fn follow(
                 status.set_committed(entries.committed);
                 let target = *target.get_or_insert(entries.committed);
                 serve_when(&status, idle.as_ref().is_some_and(|applier| applier.next() > target));
-                if !entries.entries.is_empty() {
-                    arrived = env.now();
-                }
-                queue.add(entries);
+                queue.add(entries, env.now());
             }
             () = env.sleep_until(run_at), if waits => {}
             () = env.sleep_until(tick_at) => {
@@ -281,53 +247,5 @@ impl Work {
             Work::Advance => judged..=judged,
             _ => progress.applied.next()..=progress.applied.next(),
         }
-    }
-}
-
-impl Queue {
-    fn add(&mut self, entries: Entries) {
-        if entries.entries.is_empty() {
-            return;
-        }
-        // The reader resumes where it was interrupted, so only a bug can skip an entry.
-        assert_eq!(entries.first, self.end(), "the log skipped");
-        self.bytes += entries.entries.iter().map(bytes).sum::<usize>();
-        self.entries.extend(entries.entries);
-    }
-
-    /// The index after the last queued entry.
-    fn end(&self) -> LogIndex {
-        LogIndex(self.next.0 + self.entries.len() as u64)
-    }
-
-    fn skip_all(&mut self) {
-        self.next = self.end();
-        self.entries.clear();
-        self.bytes = 0;
-    }
-
-    fn take_run(&mut self, pace: &Pace) -> Option<Run> {
-        let entries_max = pace.entries_max(self.next).min(RUN_ENTRIES as u64) as usize;
-        let (first, mut entries, mut taken) = (self.next, Vec::new(), 0);
-        while taken < RUN_BYTES && entries.len() < entries_max {
-            let Some(entry) = self.entries.pop_front() else { break };
-            taken += bytes(&entry);
-            let last = is_bulk(&entry);
-            entries.push(entry);
-            if last {
-                break;
-            }
-        }
-        self.bytes -= taken;
-        self.next.0 += entries.len() as u64;
-        (!entries.is_empty()).then_some(Run { first, entries })
-    }
-}
-
-/// The size of a queued entry, in bytes.
-fn bytes(entry: &Entry) -> usize {
-    match entry {
-        Entry::Skip => 64,
-        Entry::Data { body, .. } => 64 + Command::bytes_of(body),
     }
 }

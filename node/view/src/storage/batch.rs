@@ -162,6 +162,7 @@ impl Batch<'_> {
         drop(self.tombstones);
         store.written_rows.fetch_add((rows + self.deletions.len()) as u64, Ordering::Relaxed);
         if rows >= store.sizes().get(Size::DirectRows) {
+            store.has_loaded.store(true, Ordering::Relaxed);
             store.loaded_rows.fetch_add(rows as u64, Ordering::Relaxed);
         }
         store.limit_files()

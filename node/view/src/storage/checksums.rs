@@ -124,7 +124,11 @@ impl ChecksumRanges {
     /// The position of the range that contains a point; none if the view does not hold the point.
     pub fn find(&self, space: Space, point: Point) -> Option<usize> {
         let of_space = self.of_space(space);
-        let next = self.served[of_space.clone()].partition_point(|served| served.range.first <= point);
+        let served = &self.served[of_space.clone()];
+        if point < served.first()?.range.first || point > served.last()?.range.last {
+            return None;
+        }
+        let next = served.partition_point(|served| served.range.first <= point);
         let position = of_space.start + next.checked_sub(1)?;
         self.served[position].range.contains(point).then_some(position)
     }

@@ -13,6 +13,7 @@ use super::snapshot::Snapshot;
 use super::state::{Origin, State};
 use super::store::Store;
 use beam_segments::{Cut, Pinning, Placement, Segment};
+use beam_wire::env::Size;
 use beam_wire::message::view::CutSummary;
 use beam_wire::{Epoch, LogIndex, Space, TermId, Version, codec};
 use serde::Serialize;
@@ -33,7 +34,9 @@ impl Snapshot {
     pub fn can_cut(&self, order: &CutOrder) -> Result<bool> {
         let share = order.wanted.size() / self.store.held().size();
         let bytes = self.segments().map(|segment| segment.bytes()).sum::<u64>() as f64 * share;
-        Ok(self.has_graph_order() && self.store.has_room_for(bytes as u64)?)
+        let rows = self.segments().map(|segment| segment.rows()).sum::<u64>();
+        let has_too_many = self.store.sizes().is_exceeded(Size::CutRows, usize::try_from(rows).unwrap_or(usize::MAX));
+        Ok(!has_too_many && self.has_graph_order() && self.store.has_room_for(bytes as u64)?)
     }
 
     /// Writes a cut beside its own files, which no manifest names. `is_cancelled` is called for each block.

@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// With more layers or files of tombstones, the thread that adds one also merges: the background has not kept up.
-const FILES_MAX: usize = 32;
+const FILES_MAX: usize = 48;
 /// A layer is rewritten when this fraction of its live rows is deleted, or so many of its graphs were cleared one by one.
 const WORN_ONE_IN: u64 = 4;
 const CLEARS_MAX: usize = 4096;
@@ -32,6 +32,17 @@ const CLEARS_MAX: usize = 4096;
 const DROPPED_ONE_IN: u64 = 32;
 /// How often a merge catches up with deletions before it stops the applier for the rest.
 const CATCH_UPS_MAX: usize = 8;
+
+/// What is being written to a view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// Little or nothing.
+    Resting,
+    /// Many rows, in small batches.
+    Writing,
+    /// Batches of [`Size::DirectRows`] or more.
+    Loading,
+}
 
 /// Files to write.
 pub struct Job {
@@ -107,16 +118,22 @@ pub enum PruneStep {
 }
 
 impl Store {
-    /// What is to be merged next, if the disk has room for it. A view is `resting` while little is written to it.
-    pub fn next_job(&self, resting: bool) -> Result<Option<Job>> {
+    /// What is to be merged next, if the disk has room for it.
+    pub fn next_job(&self, activity: Activity) -> Result<Option<Job>> {
+        let resting = activity == Activity::Resting;
         let small = self.sizes().get(Size::SmallSegmentRows) as u64;
         let choose = |candidates: &Candidates| {
             if candidates.layers.first().is_some_and(|largest| largest.size >= small) {
                 self.sizes().note_reached(Size::SmallSegmentRows);
             }
-            let at_rest = || candidates.resting(self.loaded_rows.swap(0, Ordering::Relaxed));
-            let due = candidates.small(small).or_else(|| candidates.similar()).or_else(|| candidates.worn());
-            due.or_else(|| resting.then(at_rest)?)
+            let similar = || match activity {
+                Activity::Resting => {
+                    candidates.resting(self.loaded_rows.swap(0, Ordering::Relaxed)).or_else(|| candidates.similar())
+                }
+                Activity::Loading if !self.sizes().is_reached(Size::LoadLayers, candidates.layers.len()) => None,
+                Activity::Loading | Activity::Writing => candidates.similar(),
+            };
+            candidates.small(small).or_else(similar).or_else(|| candidates.worn())
         };
         if let Some(job) = self.conversion_job()? {
             return Ok(Some(job));
@@ -180,7 +197,7 @@ impl Store {
     /// Does all jobs that are due on this thread, and saves the result. A `resting` store is pruned, too.
     pub fn merge_all(&self, resting: bool) -> Result<()> {
         self.persist()?;
-        while let Some(job) = self.next_job(resting)? {
+        while let Some(job) = self.next_job(if resting { Activity::Resting } else { Activity::Writing })? {
             job.write(&|| false)?.switch()?;
         }
         if resting {

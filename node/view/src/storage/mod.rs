@@ -88,7 +88,7 @@ pub use frequent::Frequent;
 pub use graph_counts::GraphCounts;
 pub use held::HeldRanges;
 pub use image::Image;
-pub use jobs::{Job, PruneStep, Pruning, Written};
+pub use jobs::{Activity, Job, PruneStep, Pruning, Written};
 pub use layer::Layer;
 pub(crate) use open::write_durably;
 pub use open::{IMAGE_LAYOUTS, LAYOUT};

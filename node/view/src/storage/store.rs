@@ -3,7 +3,7 @@
 use super::Result;
 use super::files::Files;
 use super::held::HeldRanges;
-use super::jobs::Busy;
+use super::jobs::{Activity, Busy};
 use super::options::StoreOptions;
 use super::place::StoredPlace;
 use super::progress::Progress;
@@ -46,8 +46,10 @@ pub struct OpenStore {
     /// The entries of the [erasures](super::erasures) that are not finished.
     pub(super) erasures: Mutex<BTreeSet<LogIndex>>,
     next_layer: AtomicU64,
-    /// Rows and deletions since [`Store::has_rested`] was last called.
+    /// Rows and deletions since [`Store::take_activity`] was last called.
     pub(super) written_rows: AtomicU64,
+    /// Whether a large batch was among them.
+    pub(super) has_loaded: AtomicBool,
     /// Rows of large batches since the view last rested.
     pub(super) loaded_rows: AtomicU64,
     /// The entries that were received from the log, from the last applied one on.
@@ -90,6 +92,7 @@ impl Store {
             erasures: Mutex::default(),
             next_layer: AtomicU64::new(0),
             written_rows: AtomicU64::new(0),
+            has_loaded: AtomicBool::new(false),
             loaded_rows: AtomicU64::new(0),
             received: Mutex::default(),
             released: Mutex::default(),
@@ -152,9 +155,14 @@ impl Store {
         &self.held
     }
 
-    /// Whether so little was written since the last call that the view rests.
-    pub fn has_rested(&self) -> bool {
-        self.written_rows.swap(0, Ordering::Relaxed) < self.sizes().get(Size::DirectRows) as u64
+    /// What was written since the last call.
+    pub fn take_activity(&self) -> Activity {
+        let rows = self.written_rows.swap(0, Ordering::Relaxed);
+        match self.has_loaded.swap(false, Ordering::Relaxed) {
+            true => Activity::Loading,
+            false if rows >= self.sizes().get(Size::DirectRows) as u64 => Activity::Writing,
+            false => Activity::Resting,
+        }
     }
 
     /// How far the view has applied the log.

@@ -146,7 +146,7 @@ async fn a_flipped_bit_is_never_merged_into_a_segment() {
         let mut story = Story::new(seed);
         let (store, mut applier) = story.open().unwrap();
         RUNS.iter().for_each(|until| drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap()));
-        for job in (0..seed % 4).map_while(|_| store.next_job(true).unwrap()) {
+        for job in (0..seed % 4).map_while(|_| store.next_job(crate::storage::Activity::Resting).unwrap()) {
             job.write(&|| false).unwrap().switch().unwrap();
         }
         store.persist().unwrap();

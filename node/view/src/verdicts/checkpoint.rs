@@ -35,7 +35,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 /// A checkpoint is due after this many bytes of entries, which a restart judges again in half a second; but not
-/// before they are as many as it writes.
+/// before they are four times as many as it writes.
 const DUE_BYTES: u64 = 16 << 20;
 /// Indexes per piece of the log.
 const PIECE_INDEXES: u64 = 1024;
@@ -64,7 +64,7 @@ struct Piece {
 /// Whether a checkpoint is due after this many bytes of entries since the last one.
 pub fn is_due(verdicts: &VerdictState, bytes: u64) -> bool {
     // A packed slot takes about two bytes.
-    bytes >= DUE_BYTES.max(2 * verdicts.history().len() as u64)
+    bytes >= DUE_BYTES.max(4 * 2 * verdicts.history().len() as u64)
 }
 
 /// Writes what has changed since the checkpoint at `last`.

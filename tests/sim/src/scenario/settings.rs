@@ -85,6 +85,11 @@ fn draw_sizes(seed: u64, node: &Name, drawn: &[Size]) -> Sizes {
         let range = match size {
             Size::DirectRows => 16..=300,
             Size::BulkFacts => 4..=100,
+            // About half of the views are too large to cut their files.
+            Size::CutRows => 1..=1_000_000,
+            Size::LoadLayers => 7..=12,
+            Size::LoadEntryBytes => 256..=4096,
+            Size::RunBytes => 1024..=1 << 20,
             _ => least..=(usual.get(size) as u64).clamp(least, 1000 * least),
         };
         let chance = Chance::new(seed, &format!("{size:?} of {node}"));

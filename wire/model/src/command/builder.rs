@@ -3,16 +3,15 @@
 use super::{FactRef, READS_MAX, Transact};
 use crate::ids::{Epoch, LogIndex, TransactionId};
 use crate::term::{Term, TermError};
-use foldhash::HashMap;
-use std::collections::BTreeSet;
+use foldhash::{HashMap, HashSet};
 
 /// Collects the inserts and deletes of a transaction. [`Builder::build`] sorts them and removes duplicates, as views require.
 #[derive(Clone, Debug, Default)]
 pub struct Builder {
-    /// Its iteration order has no effect: terms are placed by their number.
+    // The order of these tables has no effect: terms are placed by their number, and facts are sorted.
     numbers: HashMap<Term, u32>,
-    deletes: BTreeSet<FactRef>,
-    inserts: BTreeSet<FactRef>,
+    deletes: HashSet<FactRef>,
+    inserts: HashSet<FactRef>,
     term_bytes: usize,
 }
 
@@ -45,6 +44,19 @@ impl Builder {
         Ok(())
     }
 
+    /// Makes room for so many further inserts, and for terms in their usual proportion.
+    #[doc(hidden)]
+    pub fn reserve(&mut self, inserts: usize) {
+        self.inserts.reserve(inserts);
+        self.numbers.reserve(inserts / 2);
+    }
+
+    /// Adds an insert whose terms have their numbers from [`Builder::number_of`]. The caller has checked their places.
+    #[doc(hidden)]
+    pub fn insert_numbered(&mut self, fact: FactRef) {
+        self.inserts.insert(fact);
+    }
+
     fn number(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<FactRef, TermError> {
         fact[0].can_be_subject()?;
         fact[1].can_be_predicate()?;
@@ -66,8 +78,9 @@ impl Builder {
         })
     }
 
-    /// The number of a term, which is added if it is new.
-    fn number_of(&mut self, term: Term) -> u32 {
+    /// The number of a term, which is added if it is new. A transaction is invalid unless the term is valid, and a fact has it.
+    #[doc(hidden)]
+    pub fn number_of(&mut self, term: Term) -> u32 {
         let next = self.numbers.len() as u32;
         let bytes = text_bytes(&term);
         let number = *self.numbers.entry(term).or_insert(next);
@@ -120,10 +133,16 @@ impl Builder {
             read_index,
             reads,
             terms: terms.into_iter().map(|term| term.expect("numbers are dense")).collect(),
-            deletes: self.deletes.into_iter().collect(),
-            inserts: self.inserts.into_iter().collect(),
+            deletes: sorted(self.deletes),
+            inserts: sorted(self.inserts),
         }
     }
+}
+
+fn sorted(facts: HashSet<FactRef>) -> Vec<FactRef> {
+    let mut facts = Vec::from_iter(facts);
+    facts.sort_unstable();
+    facts
 }
 
 /// An upper bound for the size of a term in postcard, which writes a length of up to 5 bytes before each string.
