@@ -171,7 +171,7 @@ def http(part: Part) -> Iterator[str]:
 
 def scale(part: Part) -> Iterator[str]:
     workload = [part.facts(), part.queries()] if part.options.wordnet else GENERATED
-    yield from rows_named("^all queries|^busiest", part.measure("scale", *workload))
+    yield from rows_named("^load|^all queries|^busiest", part.measure("scale", *workload))
 
 
 def strained(part: Part) -> Iterator[str]:

@@ -84,6 +84,8 @@ pub struct Client {
     pub(crate) text_bytes: usize,
     /// Whether that may have SERVICE or LOAD.
     pub(crate) calls_out: bool,
+    /// Whether its writes are the batches of a load, which api nodes hold back on purpose.
+    pub(crate) is_loading: bool,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,
     /// The query or update that the calls of this clone belong to.
@@ -163,6 +165,7 @@ impl Client {
             timeout,
             text_bytes: 0,
             calls_out: false,
+            is_loading: false,
             ends: None,
             request: None,
             user: None,
@@ -214,6 +217,11 @@ impl Client {
     pub(crate) fn for_text(&self, sparql: &str) -> Result<Client, ClientError> {
         crate::TextTooLong::check(sparql.len())?;
         Ok(Client { text_bytes: sparql.len(), calls_out: crate::statement::may_call_out(sparql), ..self.clone() })
+    }
+
+    /// A clone for the batches of a load.
+    pub(crate) fn for_load(&self) -> Client {
+        Client { is_loading: true, ..self.clone() }
     }
 
     /// The deadline of a call that starts now.

@@ -1,4 +1,7 @@
 //! Bulk loading, with many transactions in flight.
+//!
+//! A load is paced by credit: it may send one more transaction for each that was acknowledged, and api nodes hold writes back while
+//! the views are behind. So nothing is refused or sent twice.
 
 use crate::client::Client;
 use crate::error::ClientError;
@@ -247,7 +250,7 @@ impl Client {
         patience: Duration,
     ) -> Result<(u64, u64, Version), ClientError> {
         let (facts, deadline) = (batch.len() as u64, self.env().now() + patience);
-        let client = self.ending(deadline);
+        let client = self.for_load().ending(deadline);
         let mut write = if batch.bytes() <= BATCH_BYTES_MAX {
             let id = self.retry_until(deadline, async || client.generate_id().await).await?;
             client.prepare_as(id, batch).await?

@@ -38,6 +38,9 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// The hedge delay for an ejected node that is probed with this call: the call must not wait long for it.
 const PROBE_HEDGE_DELAY: Duration = Duration::from_millis(60);
 
+/// The least hedge delay for a batch of a load. A late answer mostly means that the views are behind, and a copy would add to their work.
+const LOAD_HEDGE_DELAY: Duration = Duration::from_secs(5);
+
 /// The pause between two rounds over all api nodes.
 const BETWEEN_ROUNDS: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
@@ -293,7 +296,10 @@ impl Client {
             return self.deadline().saturating_duration_since(self.env().now());
         }
         let usual = lock(&self.inner().pace).hedge_delay(changes.any());
-        if lock(&self.inner().nodes).is_ejected(node) { usual.min(PROBE_HEDGE_DELAY) } else { usual }
+        if lock(&self.inner().nodes).is_ejected(node) {
+            return usual.min(PROBE_HEDGE_DELAY);
+        }
+        if self.is_loading && changes.any() { usual.max(LOAD_HEDGE_DELAY) } else { usual }
     }
 
     /// Whether another attempt may start now; if not, when to check again.

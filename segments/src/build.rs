@@ -1,5 +1,7 @@
 //! Writes a segment from facts and terms in memory.
 
+mod live;
+
 use crate::error::Result;
 use crate::lifetimes::NEVER;
 use crate::page::PageWriter;
@@ -9,6 +11,7 @@ use crate::texts::Compression;
 use crate::{Order, dictionary, texts};
 use beam_model::{Fact, TermId};
 use foldhash::HashMap;
+use live::LiveRows;
 use std::io::Write;
 use std::ops::Range;
 
@@ -19,9 +22,8 @@ pub struct Builder {
     numbers: HashMap<TermId, u32>,
     /// The terms of the previous fact, with their numbers.
     previous: [Option<(TermId, u32)>; 4],
-    /// The rows of each order, each with the index of its insertion.
-    live: [Vec<([u32; 4], u64)>; 4],
-    /// The same, and with the index of its deletion.
+    live: LiveRows,
+    /// The other rows of each order, each with the indexes of its insertion and its deletion.
     past: [Vec<([u32; 4], u64, u64)>; 4],
     pins: Vec<u32>,
     /// For each number, where its term is in `texts`.
@@ -45,11 +47,10 @@ impl Builder {
                 self.previous[i].insert((terms[i], number)).1
             }
         });
-        for order in orders.iter().filter(|order| order.has_graph(&fact.graph)) {
-            match deleted {
-                NEVER => self.live[*order as usize].push((order.permute(numbers), inserted)),
-                _ => self.past[*order as usize].push((order.permute(numbers), inserted, deleted)),
-            }
+        let orders = orders.iter().copied().filter(|order| order.has_graph(&fact.graph));
+        match deleted {
+            NEVER => self.live.add(numbers, orders, inserted),
+            _ => orders.for_each(|order| self.past[order as usize].push((order.permute(numbers), inserted, deleted))),
         }
     }
 
@@ -78,7 +79,7 @@ impl Builder {
 
     /// The number of rows in all orders.
     pub fn rows(&self) -> usize {
-        self.live.iter().map(Vec::len).sum::<usize>() + self.past.iter().map(Vec::len).sum::<usize>()
+        self.live.len() + self.past.iter().map(Vec::len).sum::<usize>()
     }
 
     /// The size of all terms together.
@@ -125,12 +126,7 @@ impl Builder {
             index.tables[table.number()] = writer.finish(pages)?;
             Ok(())
         };
-        for (order, mut rows) in Order::ALL.into_iter().zip(self.live) {
-            rows.iter_mut().for_each(|(ids, _)| *ids = localize(*ids));
-            sort(&mut rows, ids.len());
-            rows.dedup();
-            write_table(Table::Live(order), &mut rows.into_iter().map(|(ids, inserted)| (ids, inserted, NEVER)))?;
-        }
+        self.live.for_each_order(&locals, |order, rows| write_table(Table::Live(order), rows))?;
         for (order, mut rows) in Order::ALL.into_iter().zip(self.past) {
             rows.iter_mut().for_each(|(ids, ..)| *ids = localize(*ids));
             rows.sort_unstable_by_key(|(ids, inserted, _)| (join(*ids), *inserted));
@@ -155,26 +151,4 @@ fn sorted_ids(numbers: HashMap<TermId, u32>) -> Vec<(TermId, u32)> {
     let mut ids: Vec<(TermId, u32)> = keys.iter().map(|key| unsorted[(key & position_mask) as usize]).collect();
     ids.chunk_by_mut(|(a, _), (b, _)| start(a) == start(b)).for_each(<[_]>::sort_unstable);
     ids
-}
-
-/// A radix sort whose digits are local ids. Facts mostly come by subject and in one graph, so two passes are left, or none.
-fn sort(rows: &mut Vec<([u32; 4], u64)>, ids: usize) {
-    if rows.is_sorted_by_key(|(ids, _)| join(*ids)) {
-        return;
-    }
-    let mut sorted = rows.clone();
-    for column in (0..4).rev() {
-        if rows.is_sorted_by_key(|(ids, _)| ids[column]) {
-            continue;
-        }
-        let mut starts = vec![0u32; ids + 1];
-        rows.iter().for_each(|(ids, _)| starts[ids[column] as usize + 1] += 1);
-        (1..ids).for_each(|id| starts[id] += starts[id - 1]);
-        for row in rows.iter() {
-            let start = &mut starts[row.0[column] as usize];
-            sorted[*start as usize] = *row;
-            *start += 1;
-        }
-        std::mem::swap(rows, &mut sorted);
-    }
 }

@@ -2,7 +2,7 @@
 //! no transaction id expires. An api node refuses requests beyond its limits at once, with a retry delay, and retries succeed.
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Client, Position};
+use beam_client::{Client, LOADS_IN_FLIGHT, Position};
 use beam_testbed::eventually;
 use beam_tests::{SimCluster, discover, with_large_stack};
 use beam_wire::command::{Builder, Command};
@@ -52,13 +52,7 @@ async fn load_without_end(world: SimWorld) -> Result<()> {
     let here = cluster.topology.datacenters[0].clone();
     let reader = clients[&here].clone();
     let writer = cluster.client_within(&here, std::slice::from_ref(&here), ClientRole::Writer, PATIENCE).await?;
-    // All links from log nodes to views are slower than the write load, so that no replica is current.
-    let slow = Link { loss: 0.15, ..Link::of(Duration::from_millis(8)) };
-    for log in cluster.topology.nodes_with(Role::Log) {
-        for view in cluster.topology.nodes_with(Role::View) {
-            cluster.world.net().set_link(log.address, view.address, slow);
-        }
-    }
+    slow_views_down(&cluster);
 
     let load = Arc::new(Load::default());
     let writers: Vec<_> = (0..WRITERS)
@@ -88,6 +82,44 @@ async fn load_without_end(world: SimWorld) -> Result<()> {
     let count = found.rows.first().and_then(|row| row[0].clone()).context("a count")?;
     let Term::Literal { lexical, .. } = &count else { anyhow::bail!("{count:?} is no number") };
     ensure!(*lexical == written.to_string(), "{lexical} facts exist, {written} were acknowledged");
+    Ok(())
+}
+
+/// Makes all links from log nodes to views slower than the writes, so that no replica is current.
+fn slow_views_down(cluster: &SimCluster) {
+    let slow = Link { loss: 0.15, ..Link::of(Duration::from_millis(8)) };
+    for log in cluster.topology.nodes_with(Role::Log) {
+        for view in cluster.topology.nodes_with(Role::View) {
+            cluster.world.net().set_link(log.address, view.address, slow);
+        }
+    }
+}
+
+#[test]
+fn a_load_that_waits_for_the_views_sends_each_batch_once() {
+    with_large_stack(|| SimWorld::run(22, load_with_slow_views));
+}
+
+async fn load_with_slow_views(world: SimWorld) -> Result<()> {
+    const BATCHES: u64 = 600;
+    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
+    let client = &clients[&cluster.topology.datacenters[0]];
+    let before = client.update("INSERT DATA { <urn:load> <urn:p> 0 }").await?.version;
+    slow_views_down(&cluster);
+
+    let batch = |_| {
+        let (mut builder, iri) = (Builder::new(), |text: &str| Term::Iri(text.into()));
+        let letters: String = (0..LETTERS / 16).map(|_| format!("{:016x}", env.random_u64())).collect();
+        builder.insert([iri("urn:load"), iri("urn:p"), Term::string(letters)], None).map(|()| builder)
+    };
+    let (mut last, mut longest) = (env.now(), Duration::ZERO);
+    let note_pause = |_: &_| longest = longest.max(env.now() - std::mem::replace(&mut last, env.now()));
+    let loaded = client.load(futures::stream::iter((0..BATCHES).map(batch)), LOADS_IN_FLIGHT, note_pause).await?;
+
+    ensure!(longest > Duration::from_millis(300), "the views kept up: the longest pause was {longest:?}");
+    let after = client.query_all("ASK {}", Position::Latest).await?.version;
+    assert_eq!((loaded.transactions, after.index.0 - before.index.0), (BATCHES, BATCHES));
     Ok(())
 }
 

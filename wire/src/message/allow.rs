@@ -53,6 +53,8 @@ mod tests {
         ViewVerdicts   - - A  - - a
         ViewImage      - V -  - - a
         ViewBlock      - V -  - - a
+        ViewCut        - V -  - - a
+        ViewPackedCheckpoint - V - - - a
         ViewVerify     - V -  - - a
         ViewLoad       - - A  - - a
         ApiQuery       - - -  r w a

@@ -15,6 +15,8 @@ pub(super) struct Lines {
     text: Text,
     /// How much of the text consists of complete lines.
     complete_bytes: usize,
+    /// The size of the lines that were cut last.
+    cut_bytes: usize,
     format: RdfFormat,
 }
 
@@ -38,12 +40,13 @@ pub(crate) struct Line<'t> {
 
 impl Lines {
     pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>, sizes: Sizes) -> Lines {
-        Lines { sizes, text: Text::new(text), complete_bytes: 0, format }
+        Lines { sizes, text: Text::new(text), complete_bytes: 0, cut_bytes: 0, format }
     }
 
     /// The next lines, of which up to so many may have a fact; none at the end.
     pub(super) fn cut(&mut self, facts_max: usize) -> Option<SomeLines> {
-        let mut cut = SomeLines { text: Vec::new(), first: self.text.place().line, format: self.format, failure: None };
+        let text = Vec::with_capacity(CHUNK_BYTES.min(self.cut_bytes + self.cut_bytes / 4));
+        let mut cut = SomeLines { text, first: self.text.place().line, format: self.format, failure: None };
         let mut facts = 0;
         while facts < facts_max && cut.text.len() < CHUNK_BYTES {
             match self.complete() {
@@ -62,6 +65,7 @@ impl Lines {
             cut.text.extend_from_slice(&complete[..end]);
             self.pass(end);
         }
+        self.cut_bytes = cut.text.len();
         (!cut.text.is_empty()).then_some(cut)
     }
 

@@ -46,14 +46,14 @@ impl DeleteDraft {
         for all in Writes::deletes_of(ranges, &self.frequent, parts) {
             let mut live = Vec::new();
             let mut ranges_of_live = Vec::new();
-            for (writes, inserted) in all.by_fact().zip(snapshot.find_all(all.order, &all.facts())?) {
+            for ((fact, writes), inserted) in all.by_fact().zip(all.find_in(snapshot)?) {
                 let write = writes[0];
                 match inserted {
                     Some(inserted) => {
-                        live.push(LiveFact { fact: write.fact, orders: write.orders(), inserted });
+                        live.push(LiveFact { fact, orders: write.orders(), inserted });
                         ranges_of_live.push(write.ranges);
                     }
-                    None => self.changes.left.push(write.fact),
+                    None => self.changes.left.push(fact),
                 }
             }
 
@@ -84,9 +84,9 @@ impl DeleteDraft {
 
 impl DeleteChanges {
     /// `ranges` are those of the fact in the subject space and in the object space.
-    fn subtract(&mut self, LiveFact { fact, inserted, .. }: &LiveFact, ranges: [Option<u32>; 2]) {
+    fn subtract(&mut self, LiveFact { fact, inserted, .. }: &LiveFact, ranges: [Option<u16>; 2]) {
         let hash = hash_fact(fact, *inserted);
-        ranges.into_iter().flatten().for_each(|range| self.checksums[range as usize].add(hash));
+        ranges.into_iter().flatten().for_each(|range| self.checksums[usize::from(range)].add(hash));
         if let [Some(_in_subject_space), _] = ranges {
             *self.counts.entry(counter_of(fact)).or_default() -= 1;
         }

@@ -31,7 +31,7 @@ impl FactWriter<'_, '_> {
     /// Writes the facts that the view holds, and their counters.
     pub fn write(mut self, transactions: &Transactions, progress: &mut Progress) -> Result<(), StorageError> {
         let [by_subject, by_object] = Writes::of(self.ranges, &progress.frequent, transactions);
-        self.batch.reserve_ids((by_subject.len() + by_object.len()) / 2);
+        self.batch.reserve_ids(by_subject.terms());
         let counts = self.write_all(&by_subject)?;
         self.write_all(&by_object)?;
         write_counts(self.batch, self.snapshot, &counts, progress)
@@ -40,23 +40,22 @@ impl FactWriter<'_, '_> {
     /// Looks up each fact once, and applies all its writes.
     fn write_all(&mut self, all: &Writes) -> Result<CountChanges, StorageError> {
         let mut counts = CountChanges::new();
-        for (writes, stored) in all.by_fact().zip(self.snapshot.find_all(all.order, &all.facts())?) {
-            let fact = &writes[0].fact;
+        for ((fact, writes), stored) in all.by_fact().zip(all.find_in(self.snapshot)?) {
             let is_cleared =
                 |inserted: &LogIndex| self.clears.iter().any(|clear| clear.deletes(&fact.graph, *inserted));
             let stored = stored.filter(|inserted| !is_cleared(inserted));
-            let change = i64::from(self.write_fact(writes, stored)) - i64::from(stored.is_some());
+            let change = i64::from(self.write_fact(fact, writes, stored)) - i64::from(stored.is_some());
             if change != 0 {
-                *counts.entry(counter_of(fact)).or_default() += change;
+                *counts.entry(counter_of(&fact)).or_default() += change;
             }
         }
         Ok(counts)
     }
 
     /// Applies the writes of one fact, which is live if it has a `stored` index of insertion. Returns whether it is live afterwards.
-    fn write_fact(&mut self, writes: &[Write], stored: Option<LogIndex>) -> bool {
-        let (Write { fact, ranges, .. }, orders) = (writes[0], writes[0].orders());
-        let (ranges, mut live) = (ranges.into_iter().flatten().map(|range| range as usize), stored);
+    fn write_fact(&mut self, fact: Fact, writes: &[Write], stored: Option<LogIndex>) -> bool {
+        let (ranges, orders) = (writes[0].ranges, writes[0].orders());
+        let (ranges, mut live) = (ranges.into_iter().flatten().map(usize::from), stored);
         for of_entry in writes.chunk_by(|a, b| a.index == b.index) {
             // Within an entry, deletes come before inserts. So the last write decides.
             let Write { index, insert, .. } = of_entry[of_entry.len() - 1];

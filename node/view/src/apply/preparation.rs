@@ -23,7 +23,7 @@ use beam_segments::{Lifetimes, Order};
 use beam_wire::command::Command;
 use beam_wire::env::Size;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{LogIndex, Range, Space, TermId};
+use beam_wire::{Fact, LogIndex, Range, Space, TermId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Parts in a batch. Those with few facts may have long terms.
@@ -200,18 +200,19 @@ impl Preparation {
         }
         let (mut new, mut present) = (self.store.batch(), self.store.batch());
         let drafts = [self.new.draft.snapshot(), self.present.draft.snapshot()];
-        for all in Writes::of(ranges, &snapshot.progress().frequent, &parts) {
-            new.reserve_ids(all.len() / 2);
-            let facts = all.facts();
-            let [in_store, in_new, in_present] =
-                [snapshot, &drafts[0], &drafts[1]].map(|of| of.find_all(all.order, &facts));
+        let writes = Writes::of(ranges, &snapshot.progress().frequent, &parts);
+        new.reserve_ids(writes[0].terms());
+        for all in writes {
+            let [in_store, in_new, in_present] = [snapshot, &drafts[0], &drafts[1]].map(|of| all.find_in(of));
             let (in_store, in_new, in_present) = (in_store?, in_new?, in_present?);
-            for (i, writes) in all.by_fact().enumerate().filter(|(i, _)| in_new[*i].or(in_present[*i]).is_none()) {
+            for (i, (fact, writes)) in
+                all.by_fact().enumerate().filter(|(i, _)| in_new[*i].or(in_present[*i]).is_none())
+            {
                 if in_store[i].is_some() {
-                    self.present_graphs.insert(facts[i].graph);
-                    self.present.add(&mut present, &writes[0]);
+                    self.present_graphs.insert(fact.graph);
+                    self.present.add(&mut present, fact, &writes[0]);
                 } else {
-                    self.new.add(&mut new, &writes[0]);
+                    self.new.add(&mut new, fact, &writes[0]);
                 }
             }
         }
@@ -227,11 +228,11 @@ impl Preparation {
 }
 
 impl Facts {
-    fn add(&mut self, batch: &mut Batch<'_>, write: &Write) {
-        batch.put_version(write.orders(), &(write.fact, LogIndex(0), None));
+    fn add(&mut self, batch: &mut Batch<'_>, fact: Fact, write: &Write) {
+        batch.put_version(write.orders(), &(fact, LogIndex(0), None));
         self.count += 1;
         if let [Some(_in_subject_space), _] = write.ranges {
-            *self.counts.entry(counter_of(&write.fact)).or_default() += 1;
+            *self.counts.entry(counter_of(&fact)).or_default() += 1;
         }
     }
 }

@@ -16,7 +16,7 @@ use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{RangeChecksum, Served};
 use beam_wire::{Fact, LogIndex, Point, Range, SetHash, Space, TermId};
 use foldhash::HashMap;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Views that are partitioned into more parts, or at other boundaries, have shorter ranges of their own at their ends.
 pub const PARTITIONS_MAX: u32 = 32;
@@ -171,7 +171,7 @@ struct Change {
 
 /// The changes that entries make to checksums, one for each entry and range.
 #[derive(Default)]
-pub struct ChecksumChanges(HashMap<(LogIndex, u32), Change>);
+pub struct ChecksumChanges(BTreeMap<LogIndex, HashMap<u32, Change>>);
 
 impl ChecksumChanges {
     /// An entry adds a fact.
@@ -204,14 +204,17 @@ impl ChecksumChanges {
 
     fn of(&mut self, index: LogIndex, range: usize) -> &mut Change {
         let range = range as u32;
-        self.0.entry((index, range)).or_insert(Change { index, range, count: 0, hash: SetHash::default() })
+        self.0.entry(index).or_default().entry(range).or_insert(Change {
+            index,
+            range,
+            count: 0,
+            hash: SetHash::default(),
+        })
     }
 
     /// By index and range.
-    fn sorted(self) -> Vec<Change> {
-        let mut changes: Vec<Change> = self.0.into_values().collect();
-        changes.sort_unstable_by_key(|change| u128::from(change.index.0) << 32 | u128::from(change.range));
-        changes
+    fn by_index(self) -> impl Iterator<Item = Change> {
+        self.0.into_values().flat_map(HashMap::into_values)
     }
 }
 
@@ -280,7 +283,7 @@ impl Checksums {
     /// While the rows are not `settled`, they are of no single index, so there are no checksums as of any.
     pub fn add(&mut self, changes: ChecksumChanges, applied: LogIndex, judged: LogIndex, settled: bool) {
         debug_assert!(applied >= self.applied && judged >= self.judged, "checksums go back to an earlier entry");
-        for change in changes.sorted() {
+        for change in changes.by_index() {
             match self.newest.ranges.get_mut(change.range as usize) {
                 None => self.newest.verdicts += change.hash,
                 Some(checksum) => {

@@ -13,13 +13,21 @@ use std::sync::Arc;
 pub(super) type WantedRow = ([u32; 4], usize);
 
 impl Snapshot {
-    /// For each fact, the index at which it was inserted; none if it is not live. It is fastest if they ascend in the order.
+    /// For each fact, the index at which it was inserted; none if it is not live.
     pub fn find_all(&self, order: Order, facts: &[&Fact]) -> Result<Vec<Option<LogIndex>>> {
+        let ids = Vec::from_iter(facts.iter().flat_map(|fact| order.arrange(fact)));
+        let numbered = Vec::from_iter((0..facts.len() as u32).map(|fact| [0, 1, 2, 3].map(|term| 4 * fact + term)));
+        self.find_numbered(order, &ids, &numbered)
+    }
+
+    /// The same for facts whose terms are positions in `ids`, as the order arranges them. It is fastest if those with the same
+    /// first term are neighbours.
+    pub fn find_numbered(&self, order: Order, ids: &[TermId], facts: &[[u32; 4]]) -> Result<Vec<Option<LogIndex>>> {
         let (mut found, mut deleted) = (vec![None; facts.len()], Vec::new());
+        let terms_of = |fact: usize| facts[fact].map(|term| ids[term as usize]);
         // In a load, most facts begin with a term that no segment has. The filters show that.
-        let first_term = |fact: &Fact| order.arrange(fact)[0];
-        let by_first_term = || facts.chunk_by(|a, b| first_term(a) == first_term(b));
-        let holders = Holders::of(by_first_term().map(|facts| first_term(facts[0])), self.segments())?;
+        let by_first_term = || facts.chunk_by(|a, b| a[0] == b[0]);
+        let holders = Holders::of(by_first_term().map(|facts| ids[facts[0][0] as usize]), self.segments())?;
         let (mut candidates, mut first) = (vec![Vec::new(); self.state.layers.len()], 0);
         for (same, holders) in by_first_term().zip(holders) {
             holders.among(candidates.iter_mut()).for_each(|of_layer| of_layer.extend(first..first + same.len()));
@@ -27,7 +35,7 @@ impl Snapshot {
         }
         for (layer, mut candidates) in self.state.layers.iter().zip(candidates) {
             candidates.retain(|number| found[*number].is_none());
-            let rows = local_rows(layer.segment(), candidates, |number| order.arrange(facts[number]))?;
+            let rows = local_rows(layer.segment(), candidates, terms_of)?;
             if rows.is_empty() {
                 continue;
             }
@@ -41,8 +49,8 @@ impl Snapshot {
             })?;
         }
         if let Some(released) = &self.state.released {
-            for (fact, found) in facts.iter().zip(&mut found).filter(|(_, found)| found.is_none()) {
-                *found = released.find(order, fact)?;
+            for (fact, found) in found.iter_mut().enumerate().filter(|(_, found)| found.is_none()) {
+                *found = released.find(order, &order.restore(terms_of(fact)))?;
             }
         }
         Ok(found)

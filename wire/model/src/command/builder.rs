@@ -141,7 +141,11 @@ impl Builder {
 
 fn sorted(facts: HashSet<FactRef>) -> Vec<FactRef> {
     let mut facts = Vec::from_iter(facts);
-    facts.sort_unstable();
+    // One number is compared faster than four. The default graph comes first.
+    facts.sort_unstable_by_key(|fact| {
+        let graph = fact.graph.map_or(0, |graph| graph + 1);
+        [fact.subject, fact.predicate, fact.object, graph].into_iter().fold(0, |key, term| key << 32 | u128::from(term))
+    });
     facts
 }
 
