@@ -7,6 +7,7 @@ use super::facts::FactWriter;
 use super::history::History;
 use super::pace::Pace;
 use super::settle::Sweep;
+use super::sift::sift;
 use super::terms::TermWriter;
 use super::writes::Transactions;
 use crate::integrity::load_checksums;
@@ -395,8 +396,9 @@ impl Applier {
                     self.check_epoch(index, begin)?;
                     Outcome::Judged(Verdict::Committed)
                 }
-                Judged::Committed(transaction) => {
+                Judged::Committed(mut transaction) => {
                     if index > self.progress.applied {
+                        sift(&mut transaction, self.store.held());
                         found.transactions.push((index, transaction));
                     }
                     Outcome::Judged(Verdict::Committed)

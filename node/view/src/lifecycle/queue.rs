@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 /// Entries in one run, whatever their size.
 const RUN_ENTRIES: usize = 4096;
-/// A view with a part of the facts has runs of up to this many times [`Size::RunBytes`]. A run takes several times its size in memory.
+/// A view with a part of the facts has runs of up to this many times [`Size::RunBytes`].
 const RUN_FACTOR_MAX: f64 = 3.0;
 
 /// A load has paused if no entry arrives for this long.
