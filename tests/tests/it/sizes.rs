@@ -121,7 +121,7 @@ async fn load_file(client: &Client, facts: &[String], sizes: &Sizes) -> Result<(
     let file = tempfile::NamedTempFile::with_suffix(".ttl")?;
     std::fs::write(&file, too_long(Size::FileFactBytes) + &too_long(Size::FilePartBytes) + &facts.join("\n"))?;
     let quads = Options { sizes: sizes.clone(), ..Options::default() }.open(file.path(), Some(1))?;
-    let loaded = load(client, batches(quads, 20).skip_invalid(|_| Ok(())), 4, |_| {}).await?;
+    let loaded = load(client, batches(quads, 100).skip_invalid(|_| Ok(())), 4, |_| {}).await?;
     ensure!(loaded.facts == facts.len() as u64, "{} facts were loaded", loaded.facts);
     Ok(())
 }

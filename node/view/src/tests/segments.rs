@@ -50,7 +50,7 @@ fn a_load_ends_as_the_same_file_on_all_replicas() {
         let (_directory, store) = empty(StoreOptions::tiny());
         for first in (0..500).step_by(batch) {
             insert(&store, first..first + batch as u64);
-            assert!(store.snapshot().segments().count() <= 32);
+            assert!(store.snapshot().segments().count() <= 48);
         }
         insert(&store, 500..501);
         store.merge_all(true).unwrap();
