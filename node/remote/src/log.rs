@@ -15,7 +15,7 @@ mod read;
 mod round;
 mod trail;
 
-pub use append::Appender;
+pub use append::{APPEND_TIMED_OUT, Appender};
 pub use read::Reader;
 
 use beam_wire::command::Stamp;

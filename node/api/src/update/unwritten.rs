@@ -2,6 +2,7 @@
 //!
 //! After a timeout or a panic, a client must otherwise assume that its update may be committed.
 
+use beam_remote::log::APPEND_TIMED_OUT;
 use beam_wire::env::Env;
 use beam_wire::{CallError, Code};
 use futures::FutureExt;
@@ -34,6 +35,25 @@ pub(crate) async fn before_writing<T>(
     };
     outcome.map_err(|error| {
         let leaves_doubt = error.code == Code::Deadline || (error.is_panic() && error.is_retryable());
-        if leaves_doubt { error.unwritten() } else { error }
+        // What such a step appends is a part, which changes nothing without its commit.
+        let message = error.message.replace(APPEND_TIMED_OUT, "the update timed out at the log");
+        if leaves_doubt { CallError { message, ..error }.unwritten() } else { error }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::env::sim::SimWorld;
+
+    #[test]
+    fn a_part_that_times_out_is_not_said_to_commit() {
+        let error = SimWorld::run(1, |world| async move {
+            let env = world.env("api");
+            let step = async { Err::<(), _>(CallError::elsewhere(Code::Deadline, APPEND_TIMED_OUT)) };
+            before_writing(&env, env.now() + Duration::from_secs(1), Box::pin(step)).await.unwrap_err()
+        });
+        assert_eq!(error.message, "the update timed out at the log before it wrote anything");
+        assert!(error.is_unwritten());
+    }
 }

@@ -160,7 +160,7 @@ impl JsonLd {
         let ranges = nodes.ranges(text, self.done..self.done + count);
         let start = ranges[0].start;
         if let Some(message) = missing_context {
-            let place = Strings::of(text, ranges).find("@context").map(|offset| Place::START.after(&text[..offset]));
+            let place = Strings::of(text, ranges).find("@context").map(|offset| Place::START.at(text, offset));
             return Err(Fault::Invalid(Invalid::fatal(place, message)));
         }
         let mut faults = Vec::new();

@@ -90,7 +90,8 @@ impl Lines {
             }
             if bytes.len() >= self.sizes.get(Size::FilePartBytes) {
                 let error = Invalid::part(self.text.place(), too_large("line", &self.sizes), &bytes[..EXCERPT_BYTES]);
-                self.text.skip_until(|bytes, _| bytes.iter().position(|c| *c == b'\n').map(|at| at + 1));
+                // The end of the line stays, as an empty line.
+                self.text.skip_until(|bytes, _| memchr::memchr2(b'\r', b'\n', bytes));
                 return Err(error);
             }
             wanted = (2 * wanted).min(self.sizes.get(Size::FilePartBytes));

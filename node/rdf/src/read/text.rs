@@ -28,6 +28,14 @@ impl Place {
         let column = if last.is_some() { 1 } else { self.column };
         Place { line: self.line + (feeds + returns) as u64, column: column + characters }
     }
+
+    /// The place of a byte of a text. That byte shows whether a `\r` before it has ended a line.
+    pub(super) fn at(self, text: &[u8], offset: usize) -> Place {
+        let (before, rest) = text.split_at(offset);
+        let place = self.after(before);
+        let has_ended = before.ends_with(b"\r") && rest.first().is_some_and(|next| *next != b'\n');
+        Place { line: place.line + u64::from(has_ended), ..place }
+    }
 }
 
 /// The text from the place where parsing goes on.
@@ -91,11 +99,7 @@ impl Text {
 
     /// Removes the first bytes.
     pub(super) fn pass(&mut self, count: usize) {
-        let (passed, rest) = self.buffer[self.passed..].split_at(count);
-        self.place = self.place.after(passed);
-        if passed.ends_with(b"\r") && !rest.starts_with(b"\n") {
-            self.place.line += 1;
-        }
+        self.place = self.place.at(self.bytes(), count);
         self.passed += count;
     }
 

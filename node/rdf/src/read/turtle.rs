@@ -160,7 +160,7 @@ impl Turtle {
         }
         let whole = &self.text.bytes()[..part.bytes];
         let text = whole.trim_ascii_start();
-        let place = self.text.place().after(&whole[..whole.len() - text.len()]);
+        let place = self.text.place().at(self.text.bytes(), whole.len() - text.len());
         let mut context = None;
         let surroundings = Surroundings {
             context: &self.context,
@@ -216,7 +216,7 @@ impl Turtle {
     fn skip_statement(&mut self, mut statements: Statements) -> Invalid {
         let bytes = self.text.bytes();
         let statement = bytes.trim_ascii_start();
-        let place = self.text.place().after(&bytes[..bytes.len() - statement.len()]);
+        let place = self.text.place().at(bytes, bytes.len() - statement.len());
         let error = Invalid::part(place, too_large("statement", &self.budget.sizes), excerpt(statement));
         self.text.skip_until(|bytes, is_all| {
             let end = statements.next(bytes, is_all);

@@ -526,7 +526,7 @@ impl BufRead for Placed {
     }
 
     fn consume(&mut self, count: usize) {
-        self.place = self.place.after(&self.input.buffer()[..count]);
+        self.place = self.place.at(self.input.buffer(), count);
         self.event_bytes += count;
         self.input.consume(count);
     }

@@ -145,9 +145,12 @@ impl Appender {
     }
 }
 
+/// How the error of an append begins that was not acknowledged in time.
+pub const APPEND_TIMED_OUT: &str = "append timed out; the entry may still commit";
+
 /// Why an append was not acknowledged in time: the error of the last log node, if it failed.
 fn timed_out(last: Option<CallError>) -> CallError {
-    let message = "append timed out; the entry may still commit";
+    let message = APPEND_TIMED_OUT;
     match last {
         // The error is of a whole stream. The node, or another, may have accepted this entry before, and the
         // caller would conclude from the error that nothing was done.

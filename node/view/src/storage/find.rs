@@ -20,19 +20,11 @@ impl Snapshot {
         self.find_numbered(order, &ids, &numbered)
     }
 
-    /// The same for facts whose terms are positions in `ids`, as the order arranges them. It is fastest if those with the same
-    /// first term are neighbours.
+    /// The same for facts whose terms are positions in `ids`, as the order arranges them.
     pub fn find_numbered(&self, order: Order, ids: &[TermId], facts: &[[u32; 4]]) -> Result<Vec<Option<LogIndex>>> {
         let (mut found, mut deleted) = (vec![None; facts.len()], Vec::new());
         let terms_of = |fact: usize| facts[fact].map(|term| ids[term as usize]);
-        // In a load, most facts begin with a term that no segment has. The filters show that.
-        let by_first_term = || facts.chunk_by(|a, b| a[0] == b[0]);
-        let holders = Holders::of(by_first_term().map(|facts| ids[facts[0][0] as usize]), self.segments())?;
-        let (mut candidates, mut first) = (vec![Vec::new(); self.state.layers.len()], 0);
-        for (same, holders) in by_first_term().zip(holders) {
-            holders.among(candidates.iter_mut()).for_each(|of_layer| of_layer.extend(first..first + same.len()));
-            first += same.len();
-        }
+        let candidates = self.candidates_by_subject(order, ids, facts)?;
         for (layer, mut candidates) in self.state.layers.iter().zip(candidates) {
             candidates.retain(|number| found[*number].is_none());
             let rows = local_rows(layer.segment(), candidates, terms_of)?;
@@ -54,6 +46,29 @@ impl Snapshot {
             }
         }
         Ok(found)
+    }
+
+    /// For each layer, the numbers of the facts whose subjects it may have. In a load, the filters rule out most subjects, while
+    /// many objects are in all layers.
+    fn candidates_by_subject(&self, order: Order, ids: &[TermId], facts: &[[u32; 4]]) -> Result<Vec<Vec<usize>>> {
+        let is_subject = order.permute([true, false, false, false]);
+        let column = is_subject.iter().position(|is_subject| *is_subject).expect("each order has the subject");
+        // For each id, its position among the distinct subjects.
+        let (mut subjects, mut positions) = (Vec::new(), vec![None; ids.len()]);
+        let mut position_of = |fact: &[u32; 4]| {
+            *positions[fact[column] as usize].get_or_insert_with(|| {
+                subjects.push(ids[fact[column] as usize]);
+                subjects.len() as u32 - 1
+            })
+        };
+        let positions = Vec::from_iter(facts.iter().map(&mut position_of));
+
+        let holders = Holders::of(subjects.into_iter(), self.segments())?;
+        let mut candidates = vec![Vec::new(); self.state.layers.len()];
+        for (number, position) in positions.into_iter().enumerate() {
+            holders[position as usize].among(candidates.iter_mut()).for_each(|of_layer| of_layer.push(number));
+        }
+        Ok(candidates)
     }
 }
 

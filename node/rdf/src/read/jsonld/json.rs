@@ -214,7 +214,7 @@ impl<'a, 'b> Events<'a, 'b> {
         }
         if self.depth > DEPTH_MAX {
             let message = format!("objects and arrays nest deeper than {DEPTH_MAX} levels: flatten the document");
-            return Err(Fault::Invalid(Invalid::fatal(Some(Place::START.after(&self.text[..self.at - 1])), message)));
+            return Err(Fault::Invalid(Invalid::fatal(Some(Place::START.at(self.text, self.at - 1)), message)));
         }
         self.memory += VALUE_BYTES;
         match self.memory_max {

@@ -80,7 +80,7 @@ impl Cursor {
         if offset < self.offset {
             *self = Cursor::START;
         }
-        *self = Cursor { offset, place: self.place.after(&text[self.offset..offset]) };
+        *self = Cursor { offset, place: self.place.at(&text[self.offset..], offset - self.offset) };
         self.place
     }
 }

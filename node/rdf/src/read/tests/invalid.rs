@@ -99,3 +99,30 @@ fn a_json_document_is_read_up_to_semantic_errors_only() {
     let error = quads("{\"@context\": \"https://schema.org/\", \"name\": \"A\"}", Format::JsonLd).unwrap_err();
     assert!(error.message.contains("https://schema.org/") && error.message.contains("into the document"), "{error}");
 }
+
+#[test]
+fn a_line_that_is_too_long_costs_only_itself_whatever_ends_lines() {
+    let long = format!("<x:s> <x:p> \"{}\" .", "x".repeat(tiny(Size::FilePartBytes)));
+    for end in ["\n", "\r\n", "\r"] {
+        let text = ["<x:s> <x:p> <x:1> .", &long, "<x:s> <x:p> <x:2> .", "oops", "<x:s> <x:p> <x:3> ."].join(end);
+        let found = read_tiny(io::Cursor::new(text), "data", Format::NTriples, 1).unwrap();
+        let lines = Vec::from_iter(found.map(|found| found.err().and_then(|error| error.line)));
+        assert_eq!(lines, [None, Some(2), None, Some(4), None], "{end:?}");
+    }
+}
+
+#[test]
+fn errors_have_the_same_place_whatever_ends_lines() {
+    let rdf = "xmlns:rdf='http://www.w3.org/1999/02/22-rdf-syntax-ns#'";
+    for (format, text) in [
+        (Format::Turtle, "<x:s> <x:p> 1 .\n\n<x:s> <x:p> !bad .\n".to_owned()),
+        (Format::JsonLd, "[\n{\"@id\": \"x:s\", \"x:p\": 1},\n{\"@id\": \"x:a b\", \"x:p\": 1}]".to_owned()),
+        (Format::RdfXml, format!("<rdf:RDF {rdf}>\n\n<rdf:Description rdf:about='x:a b' rdf:value='1'/>\n</rdf:RDF>")),
+    ] {
+        let expected = fault(&text, format);
+        assert_eq!(expected.0, 3, "{format:?}");
+        for end in ["\r\n", "\r"] {
+            assert_eq!(fault(&text.replace('\n', end), format), expected, "{format:?} with {end:?}");
+        }
+    }
+}
