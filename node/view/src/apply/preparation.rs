@@ -30,6 +30,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const BATCH_PARTS_MAX: usize = 16;
 /// Parts wait in memory until they have this many bytes before compression, even if they do not fill a batch.
 const WAITING_BYTES_MAX: usize = 8 << 20;
+/// A delete finds its row in each order, so it counts as so many facts of a batch. Readers wait for a whole batch.
+const DELETE_WEIGHT: usize = 2;
 /// The graphs and the predicates that are remembered of a transaction, about 40 bytes each.
 const REMEMBERED_MAX: usize = 1 << 17;
 /// Looking up so many changes of other transactions takes as long as applying one fact.
@@ -109,7 +111,7 @@ impl Preparation {
         self.bodies.insert(index, blake3::hash(body).into());
         self.waiting.push((index, part));
         self.waiting_bytes += Command::bytes_of(body);
-        let facts = self.waiting.iter().map(|(_, part)| part.deletes.len() + part.inserts.len()).sum();
+        let facts = self.waiting.iter().map(|(_, part)| DELETE_WEIGHT * part.deletes.len() + part.inserts.len()).sum();
         let is_full = self.store.sizes().is_reached(Size::BulkFacts, facts)
             || self.waiting.len() >= BATCH_PARTS_MAX
             || self.waiting_bytes >= WAITING_BYTES_MAX;
