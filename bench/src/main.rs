@@ -28,6 +28,7 @@ mod http_client;
 mod large;
 mod loaded;
 mod logs;
+mod ontology;
 mod operator;
 mod overload;
 mod peers;
@@ -36,6 +37,7 @@ mod read;
 mod repartition;
 mod restart;
 mod segments;
+mod shaped;
 mod shared_scan;
 mod small;
 mod text;
@@ -94,6 +96,10 @@ enum Bench {
     Text(text::Args),
     /// Query with inference, compared with the stored closure
     Inference(university::inference::Args),
+    /// Ask for the facts of one resource under a published ontology, compared with the stored closure
+    Ontology(ontology::Args),
+    /// Add single items to a large catalogue under several shapes: CPU time, compared with no shapes
+    Shaped(shaped::Args),
     /// Validate with SHACL, compared with pySHACL, and write with and without shapes over a WAN
     Shacl(university::shacl::Args),
     /// Query and write while a cluster of an earlier release is upgraded node by node
@@ -152,6 +158,8 @@ fn bench() -> anyhow::Result<()> {
         Bench::Graphs(args) => graphs::run(args)?,
         Bench::Text(args) => text::run(args)?,
         Bench::Inference(args) => university::inference::run(args)?,
+        Bench::Ontology(args) => ontology::run(args)?,
+        Bench::Shaped(args) => shaped::run(args)?,
         Bench::Shacl(args) => university::shacl::run(args)?,
         Bench::Upgrade(args) => upgrade::run(args)?,
         Bench::Http(args) => http::run(args)?,

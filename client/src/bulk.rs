@@ -51,7 +51,7 @@ pub struct BulkTransaction {
     clears: Vec<GraphPattern>,
     /// All its facts once more, while they are so few that they need no part.
     small: Option<Builder>,
-    /// Its facts in the shapes graph. They are in no part, because the api node must see at the commit that the shapes change.
+    /// Its first facts in the shapes graph. They are in no part, because an api node of 0.1.0 takes shapes only in the commit.
     shapes: Builder,
     parts: Parts,
 }

@@ -7,11 +7,11 @@ use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{
-    Analyzer, INFERENCE, Inference, PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH, UNION_DEFAULT_GRAPH, check_prefix,
-    check_prefix_name,
+    ALLOW_WARNINGS, Analyzer, INFERENCE, Inference, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH,
+    UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name,
 };
 use beam_wire::{Position, Term, TermId, Version};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The settings of a database at one version. They are facts in the graph [`SETTINGS_GRAPH`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +25,10 @@ pub struct Settings {
     pub text_indexes: BTreeMap<String, Analyzer>,
     /// The axioms that queries follow.
     pub inference: Inference,
+    /// The graphs whose axioms count. Without any, all graphs of data do.
+    pub ontology_graphs: BTreeSet<String>,
+    /// Whether a write passes if its SHACL results all have the severity `sh:Warning` or `sh:Info`.
+    pub allow_shacl_warnings: bool,
 }
 
 impl Settings {
@@ -46,6 +50,10 @@ impl Settings {
                 (_, value) if predicate == INFERENCE => {
                     settings.inference = settings.inference.max(Inference::of_value(TermId::of(&value)))
                 }
+                (_, value) if predicate == ALLOW_WARNINGS => {
+                    settings.allow_shacl_warnings |= TermId::of(&value) == RESERVED.union_is_on.object;
+                }
+                (_, Term::Iri(graph)) if predicate == ONTOLOGY_GRAPH => settings.ontology_graphs.extend([graph]),
                 (_, Term::Iri(indexed)) => {
                     if let Some(analyzer) = Analyzer::ALL.into_iter().find(|own| own.setting() == predicate) {
                         let known = settings.text_indexes.entry(indexed).or_insert(analyzer);
@@ -79,7 +87,7 @@ impl Client {
     /// As [`Client::update`]; [`beam_wire::Code::Denied`] unless the client is an admin; [`beam_wire::Code::Unsupported`] if an api
     /// node may run a release that would ignore the setting.
     pub async fn set_union_default_graph(&self, is_on: bool) -> Result<Version, ClientError> {
-        self.replace_setting(UNION_DEFAULT_GRAPH, &is_on.to_string()).await
+        self.replace_setting(UNION_DEFAULT_GRAPH, &[is_on.to_string()]).await
     }
 
     /// Sets [`Settings::inference`], and returns the version from which that holds.
@@ -87,7 +95,25 @@ impl Client {
     /// # Errors
     /// As [`Client::set_union_default_graph`].
     pub async fn set_inference(&self, level: Inference) -> Result<Version, ClientError> {
-        self.replace_setting(INFERENCE, &format!("'{}'", level.name())).await
+        self.replace_setting(INFERENCE, &[format!("'{}'", level.name())]).await
+    }
+
+    /// Sets [`Settings::ontology_graphs`], and returns the version from which that holds. [`crate::DEFAULT_GRAPH`] names
+    /// the default graph.
+    ///
+    /// # Errors
+    /// As [`Client::set_union_default_graph`]; [`ClientError::Term`] if a name is no IRI.
+    pub async fn set_ontology_graphs(&self, graphs: &[&str]) -> Result<Version, ClientError> {
+        graphs.iter().try_for_each(|graph| Term::Iri((*graph).into()).check())?;
+        self.replace_setting(ONTOLOGY_GRAPH, &Vec::from_iter(graphs.iter().map(|graph| format!("<{graph}>")))).await
+    }
+
+    /// Sets [`Settings::allow_shacl_warnings`], and returns the version from which that holds. It validates all data.
+    ///
+    /// # Errors
+    /// As [`Client::set_union_default_graph`]; [`ClientError::Violation`] if the data has warnings that would then count.
+    pub async fn set_allow_shacl_warnings(&self, is_on: bool) -> Result<Version, ClientError> {
+        self.replace_setting(ALLOW_WARNINGS, &[is_on.to_string()]).await
     }
 
     /// Stores a prefix, or gives it another namespace.
@@ -96,7 +122,7 @@ impl Client {
     /// As [`Client::set_union_default_graph`]; [`ClientError::Prefix`] if it is invalid.
     pub async fn set_prefix(&self, name: &str, namespace: &str) -> Result<Version, ClientError> {
         check_prefix(name, namespace)?;
-        self.replace_setting(&format!("{PREFIX}{name}"), &format!("<{namespace}>")).await
+        self.replace_setting(&format!("{PREFIX}{name}"), &[format!("<{namespace}>")]).await
     }
 
     /// Removes a prefix. Returns false if the database had none of this name.
@@ -149,8 +175,9 @@ impl Client {
         Ok(added.effect.map_or(count, |effect| effect.inserted))
     }
 
-    async fn replace_setting(&self, predicate: &str, value: &str) -> Result<Version, ClientError> {
-        let [old, new] = ["?old", value].map(|object| setting(&format!("<{predicate}> {object}")));
+    async fn replace_setting(&self, predicate: &str, values: &[String]) -> Result<Version, ClientError> {
+        let old = setting(&format!("<{predicate}> ?old"));
+        let new = String::from_iter(values.iter().map(|value| setting(&format!("<{predicate}> {value}"))));
         let sparql = format!("DELETE WHERE {{ {old} }} ; INSERT DATA {{ {new} }}");
         Ok(self.update(&own_statement(&sparql)).await?.version)
     }

@@ -7,10 +7,11 @@ cd "$1"
 
 if command -v python3 >/dev/null; then
     python3 -m venv python >&2
-    python/bin/pip install --quiet --disable-pip-version-check 'rdflib==7.*' 'SPARQLWrapper==2.*' 'duckdb==2.*' >&2
+    python/bin/pip install --quiet --disable-pip-version-check 'rdflib==7.*' 'SPARQLWrapper==2.*' 'duckdb==2.*' \
+        'owlrl==7.*' >&2
     printf 'export BEAM_PYTHON=%q\n' "$PWD/python/bin/python"
 else
-    echo "rdflib, SPARQLWrapper and DuckDB are not installed: they need python3" >&2
+    echo "rdflib, SPARQLWrapper, DuckDB and owlrl are not installed: they need python3" >&2
 fi
 
 if command -v npm >/dev/null; then

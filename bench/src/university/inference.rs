@@ -111,7 +111,8 @@ async fn closure(beam: &Beam, partitions: u32) -> Result<Beam> {
     Beam::start(triples.finish()?.into_inner()?.path(), partitions, three_logs()).await
 }
 
-async fn ask(beam: &Beam, pattern: &str, micros: &mut Vec<f64>) -> Result<Vec<Row>> {
+/// Returns the sorted rows of a pattern, and adds its time to a list.
+pub async fn ask(beam: &Beam, pattern: &str, micros: &mut Vec<f64>) -> Result<Vec<Row>> {
     let began = now();
     let mut rows = beam.client.query_all(&format!("{PREFIX} SELECT * {{ {pattern} }}"), Position::Recent).await?.rows;
     micros.push(began.elapsed().as_secs_f64() * 1e6);

@@ -3,6 +3,7 @@
 //! A response is received whole, and then parsed on threads that may block. Both its bytes and its rows count
 //! against the memory of its request.
 
+use crate::admit::{Turn, Turns};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use beam_engine::{Held, Memory, QueryError, Select, Selected, Solutions, UPSTREAM_FAILURE, Variable};
 use beam_rdf::read::{Allowance, Quad};
@@ -10,7 +11,7 @@ use beam_rdf::solutions::{self, Document};
 use beam_web::{Method, Query, Response, Web, WebError, listed};
 use beam_wire::env::Env;
 use beam_wire::topology::{Federation, LiveTopology};
-use beam_wire::{CallError, Code, Term};
+use beam_wire::{CallError, Code, Name, Term};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use std::collections::BTreeSet;
@@ -19,7 +20,7 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
-use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 type Result<T> = std::result::Result<T, QueryError>;
@@ -41,7 +42,7 @@ pub(crate) struct Outside {
     topology: Option<LiveTopology>,
     current: Mutex<Arc<Allowed>>,
     /// Requests that wait for other servers get only some of the slots.
-    turns: Arc<Semaphore>,
+    turns: Turns,
 }
 
 /// A list with its own connections, so that none outlives a change of the list.
@@ -53,23 +54,19 @@ struct Allowed {
 
 impl Outside {
     pub fn new(env: &Env, topology: Option<LiveTopology>, slots: usize) -> Outside {
-        Outside {
-            env: env.clone(),
-            topology,
-            current: Mutex::default(),
-            turns: Arc::new(Semaphore::new(slots.div_ceil(2))),
-        }
+        Outside { env: env.clone(), topology, current: Mutex::default(), turns: Turns::new(slots.div_ceil(2)) }
     }
 
     /// Waits for the turn of a request that has SERVICE or LOAD.
     pub async fn enter(
         &self,
         has_right: bool,
+        tenant: Option<&Name>,
         deadline: Instant,
     ) -> std::result::Result<Arc<dyn beam_engine::Web>, CallError> {
         let busy =
             |_| CallError::later(Code::Overloaded, 500, "too many requests with SERVICE or LOAD run on this node");
-        let turn = self.env.timeout_at(deadline, self.turns.clone().acquire_owned()).await.map_err(busy)?;
+        let turn = self.env.timeout_at(deadline, self.turns.enter(tenant)).await.map_err(busy)?;
         let mut current = self.current.lock().expect("no holder panics");
         if let Some(topology) =
             self.topology.as_ref().map(LiveTopology::get).filter(|new| new.federation != *current.policy)
@@ -84,7 +81,7 @@ impl Outside {
             without_post: Mutex::default(),
             calls: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
-            _turn: turn.expect("the semaphore is never closed"),
+            _turn: turn,
         }))
     }
 }
@@ -99,7 +96,7 @@ struct Calls {
     without_post: Mutex<BTreeSet<String>>,
     calls: AtomicU64,
     bytes: AtomicU64,
-    _turn: OwnedSemaphorePermit,
+    _turn: Turn,
 }
 
 /// A response with all of its body.

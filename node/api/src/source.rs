@@ -7,7 +7,7 @@ use beam_fanout::{Fanout, Tally};
 use beam_remote::view::RemoteViews;
 use beam_wire::message::Kind;
 use beam_wire::message::scope::Scope;
-use beam_wire::{CallError, Version};
+use beam_wire::{CallError, Name, Version};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -41,10 +41,24 @@ impl Sources {
     }
 
     /// What a query may use until its deadline.
-    pub fn limits_of(&self, scope: &Scope, exposure: &Exposure, deadline: Instant) -> Result<Limits, CallError> {
+    pub fn limits_of(
+        &self,
+        scope: &Scope,
+        tenant: Option<&Name>,
+        exposure: &Exposure,
+        deadline: Instant,
+    ) -> Result<Limits, CallError> {
         let own = &self.limits;
         let memory_bytes_max = scope.memory_bytes.unwrap_or(u64::MAX).min(own.memory_bytes_max as u64) as usize;
         let control = exposure.control().clone();
-        Ok(Limits { deadline: Some(deadline), memory_bytes_max, rights: Rights::of(scope)?, control, ..own.clone() })
+        let pool = own.pool.for_tenant(tenant);
+        Ok(Limits {
+            pool,
+            deadline: Some(deadline),
+            memory_bytes_max,
+            rights: Rights::of(scope)?,
+            control,
+            ..own.clone()
+        })
     }
 }

@@ -66,8 +66,7 @@ impl Route for AsEncoded<'_> {
             check_id(self.writes, write.id, recent)?;
 
             if !write.parts.is_empty() {
-                write.settings =
-                    write.settings.max(Box::pin(self.writes.write_of_pieces(&write, self.deadline)).await?);
+                Box::pin(self.writes.note_pieces(&mut write, self.deadline)).await?;
             }
             Ok(Plan::Write(write))
         })

@@ -39,7 +39,17 @@ impl Share {
     /// Adds bytes that are about to be written, unless they would exceed the budget. Returns whether it did.
     #[must_use]
     pub fn grow(&mut self, bytes: u64) -> bool {
+        self.grow_for_tenant(bytes, 0)
+    }
+
+    /// The same for a tenant that holds so many bytes in all. It gets no more once it has three quarters of the budget.
+    #[must_use]
+    pub fn grow_for_tenant(&mut self, bytes: u64, held_bytes: u64) -> bool {
         let room_after = (self.budget.room)(&self.directory).saturating_sub(bytes);
+        let budget_bytes = room_after.midpoint(self.budget.used_bytes.load(Relaxed) + bytes);
+        if held_bytes > budget_bytes / 4 * 3 {
+            return false;
+        }
         let within_half = |used: u64| Some(used + bytes).filter(|used| *used <= room_after);
         let is_granted = self.budget.used_bytes.fetch_update(Relaxed, Relaxed, within_half).is_ok();
         if is_granted {
@@ -64,6 +74,13 @@ impl Drop for Share {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_tenant_leaves_a_quarter_to_the_others() {
+        let mut share = Budget::new(|_| 1200).share(Path::new(""));
+        share.set(800);
+        assert_eq!([800, 700].map(|held| share.grow_for_tenant(10, held)), [false, true]);
+    }
 
     #[test]
     fn all_shares_together_leave_as_much_room_as_they_take() {

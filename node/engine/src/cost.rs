@@ -71,9 +71,9 @@ pub fn call_work(site: Site) -> f64 {
 impl Triple {
     /// The facts for one row that binds these variables.
     pub fn fanout(&self, cx: &Context<'_>, bound: &Bits) -> f64 {
-        let Counts { facts, divisors } = &cx.statistics.counts[self.number];
+        let Counts { facts, divisors } = cx.statistics.counts(self.number);
         let is_bound = |i: &usize| self.slots[*i].var().is_some_and(|var| bound.contains(var));
-        let found = (0..3).filter(is_bound).fold(*facts, |facts, i| facts / divisors[i]);
+        let found = (0..3).filter(is_bound).fold(facts, |facts, i| facts / divisors[i]);
         // Views do not count the graphs of a pattern. There are taken to be as many as each has facts.
         let has_graph = self.graph.and_then(Slot::var).is_some_and(|graph| bound.contains(graph));
         if has_graph && !self.slots[0].is_given(bound) { found / facts.sqrt().max(1.0) } else { found }
@@ -81,11 +81,11 @@ impl Triple {
 
     /// About how many distinct terms it has at a position.
     pub fn distinct(&self, cx: &Context<'_>, position: usize) -> f64 {
-        cx.statistics.counts[self.number].divisors[position]
+        cx.statistics.counts(self.number).divisors[position]
     }
 
     pub fn facts(&self, cx: &Context<'_>) -> f64 {
-        cx.statistics.counts[self.number].facts
+        cx.statistics.counts(self.number).facts
     }
 
     /// The work of reading all its facts.

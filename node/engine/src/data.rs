@@ -6,7 +6,9 @@ use super::terms::EncodedTerms;
 use crate::dataset::Graphs;
 use crate::release::Page;
 use crate::source::Fragments;
+use crate::update::overlay::Planned;
 use crate::values::{IdRange, IdRanges, ValueOrder};
+use crate::{Clears, Remote};
 use beam_wire::TermId;
 use beam_wire::env::Control;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
@@ -59,8 +61,13 @@ pub trait Data: Send + Sync {
     fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>>;
 
     /// Whether the access paths with these hashes certainly have the same facts at another index of its epoch.
-    fn is_same_at(&self, _other: beam_wire::LogIndex, _paths: &[u64]) -> bool {
+    fn is_same_at(&self, _other: beam_wire::LogIndex, _paths: &[u64], _clears: Clears) -> bool {
         false
+    }
+
+    /// See [`Source::without_changes`](crate::Source::without_changes).
+    fn without_changes(&self) -> Option<(Remote<'_>, &Planned)> {
+        None
     }
 
     /// The objects, each with a predicate, whose facts are missing from its object space.

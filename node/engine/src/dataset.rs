@@ -103,6 +103,12 @@ impl Dataset {
         Dataset { default, has_system: RESERVED.system().map(|graph| named.contains(&graph)), named, stored_default }
     }
 
+    /// Only these graphs exist, and together they are the default graph.
+    pub fn of_graphs(graphs: Graphs) -> Dataset {
+        let named = Graphs::from_ids(graphs.ids().into_iter().filter(|id| *id != TermId::DEFAULT_GRAPH).collect());
+        Dataset { default: graphs.clone(), named, stored_default: graphs, has_system: [false; 2] }
+    }
+
     /// The api node has applied the rights, and has replaced the reserved names.
     pub fn of_fragment(fragment: &Piece) -> Dataset {
         let named = Graphs::from_ids(fragment.named_graphs.clone().unwrap_or_else(|| vec![RESERVED.union]));

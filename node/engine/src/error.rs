@@ -48,6 +48,11 @@ pub enum QueryError {
 }
 
 impl QueryError {
+    /// Whether the text is at fault, whatever the data and the limits are.
+    pub(crate) fn is_mistake(&self) -> bool {
+        matches!(self, QueryError::Syntax { .. } | QueryError::Invalid(_) | QueryError::Unsupported(_))
+    }
+
     /// A triple term is nested deeper than facts and results allow.
     pub(super) fn too_deep() -> QueryError {
         QueryError::Invalid(format!("{}: refer to the inner triple by a reifier", beam_wire::term::TermError::Depth))

@@ -2,9 +2,12 @@
 
 use super::Result;
 use crate::QueryError;
+use crate::context::lock;
+use beam_wire::Name;
 use beam_wire::{CallError, Code};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, Weak};
 
 /// All queries of a pool may hold this many times the default limit of one, or its own if that is higher.
 const POOL_QUERIES: usize = 4;
@@ -18,7 +21,39 @@ const BUFFER_BYTES_MIN: usize = 64 << 20;
 
 /// The memory of all queries of a view or an api node. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct Pool(Arc<AtomicUsize>);
+pub struct Pool {
+    used: Arc<AtomicUsize>,
+    tenants: Arc<Mutex<BTreeMap<Name, Weak<Tenant>>>>,
+    pub(crate) tenant: Option<Arc<Tenant>>,
+}
+
+/// What the queries of one tenant, such as a token, hold on a node.
+#[derive(Debug)]
+pub(crate) struct Tenant {
+    name: Name,
+    memory_bytes: AtomicUsize,
+    pub file_bytes: AtomicUsize,
+}
+
+impl Pool {
+    /// The same pool for the queries of a tenant, which together leave room for one of the largest size.
+    pub fn for_tenant(&self, tenant: Option<&Name>) -> Pool {
+        let share = tenant.map(|tenant| {
+            let mut all = lock(&self.tenants);
+            all.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
+                all.retain(|_, share| share.strong_count() > 0);
+                let share = Arc::new(Tenant { name: tenant.clone(), memory_bytes: 0.into(), file_bytes: 0.into() });
+                all.insert(tenant.clone(), Arc::downgrade(&share));
+                share
+            })
+        });
+        Pool { tenant: share, ..self.clone() }
+    }
+
+    pub(crate) fn tenant_name(&self) -> Option<Name> {
+        self.tenant.as_ref().map(|tenant| tenant.name.clone())
+    }
+}
 
 /// The memory of one query.
 #[derive(Debug)]
@@ -50,7 +85,7 @@ impl Memory {
     /// Whether that much more may be taken by an operator that can do without. Tables grow by doubling, so it leaves most free.
     pub fn can_spare(&self, bytes: usize) -> bool {
         let fits = |used: &AtomicUsize, max: usize| used.load(Relaxed).saturating_add(bytes) <= max / 3;
-        fits(&self.used, self.max) && fits(&self.pool.0, self.pool_max())
+        fits(&self.used, self.max) && fits(&self.pool.used, self.pool_max())
     }
 
     /// Whether something that holds so many bytes should move them to the disk.
@@ -128,6 +163,13 @@ impl Held {
             let message = format!("the queries of this node hold {} MiB already. Retry later", pool >> 20);
             return Err(CallError::later(Code::Overloaded, 500, message).into());
         }
+
+        let of_tenant = self.memory.pool.tenant.as_ref().map_or(0, |tenant| tenant.memory_bytes.load(Relaxed));
+        if grows && query > SMALL_BYTES && of_tenant > self.memory.pool_max() / POOL_QUERIES * (POOL_QUERIES - 1) {
+            let message =
+                format!("the queries of this token hold {} MiB on this node already. Retry later", of_tenant >> 20);
+            return Err(CallError::later(Code::Overloaded, 500, message).into());
+        }
         Ok(())
     }
 
@@ -139,7 +181,10 @@ impl Held {
     /// Returns what the query and the pool hold then.
     fn set(&mut self, bytes: usize) -> [usize; 2] {
         let change = bytes.wrapping_sub(std::mem::replace(&mut self.bytes, bytes));
-        [&self.memory.used, &*self.memory.pool.0].map(|used| used.fetch_add(change, Relaxed).wrapping_add(change))
+        if let Some(tenant) = &self.memory.pool.tenant {
+            tenant.memory_bytes.fetch_add(change, Relaxed);
+        }
+        [&self.memory.used, &*self.memory.pool.used].map(|used| used.fetch_add(change, Relaxed).wrapping_add(change))
     }
 }
 
@@ -168,5 +213,22 @@ mod tests {
         assert_eq!(take(1).err(), Some(Code::Overloaded));
         drop((others, small));
         assert!(take(MEMORY_BYTES).is_ok());
+    }
+}
+
+#[cfg(test)]
+mod tenant_tests {
+    use super::*;
+
+    #[test]
+    fn the_queries_of_one_tenant_leave_room_for_another() {
+        let pool = Pool::default();
+        let largest = |tenant: &str| {
+            let mut held =
+                Memory::new(crate::MEMORY_BYTES, pool.for_tenant(Name::new(tenant).ok().as_ref())).hold("rows");
+            held.resize(crate::MEMORY_BYTES).map(|()| held)
+        };
+        let queries = ["greedy", "greedy", "greedy", "greedy", "other"].map(largest);
+        assert_eq!(queries.each_ref().map(Result::is_ok), [true, true, true, false, true]);
     }
 }

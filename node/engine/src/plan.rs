@@ -242,6 +242,8 @@ pub struct Edge {
     pub states: [usize; 2],
     /// None if it stays at its node.
     pub triple: Option<Triple>,
+    /// The source of the triple's facts, if these include inferred ones.
+    pub derived: Option<Box<crate::inference::Derived>>,
     /// It leads from the object of a fact to its subject.
     pub inverse: bool,
     /// Predicates that do not count, in ascending order.

@@ -6,6 +6,7 @@ use super::ids::{Id, KeyTerms, UNBOUND};
 use super::terms::EncodedTerms;
 use crate::QueryError;
 use crate::source::{BATCH_MAX, Fragments, Source};
+use crate::update::overlay::Planned;
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{Fact, Pattern};
@@ -84,6 +85,11 @@ impl Remote<'_> {
 impl Data for Remote<'_> {
     fn fragments(&self) -> Option<&dyn Fragments> {
         self.source.fragments()
+    }
+
+    fn without_changes(&self) -> Option<(Remote<'_>, &Planned)> {
+        let (source, planned) = self.source.without_changes()?;
+        Some((Remote { source, facts_max: self.facts_max, sizes: self.sizes.clone() }, planned))
     }
 
     /// A look-up that is cut off is repeated with a higher limit or fewer patterns; a single large pattern is read in pages.

@@ -1,8 +1,9 @@
 //! Where facts come from: the only interface between a query and the cluster.
 
-use crate::Schemas;
 use crate::dataset::Graphs;
 use crate::fragment::{Spool, Spooled};
+use crate::update::overlay::Planned;
+use crate::{Clears, Schemas};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
 use beam_wire::message::fragment::FragmentOptions;
@@ -49,6 +50,11 @@ pub trait Source: Send + Sync {
         })
     }
 
+    /// The stored version and the unwritten changes, if it consists of these.
+    fn without_changes(&self) -> Option<(&dyn Source, &Planned)> {
+        None
+    }
+
     /// The views behind it, if they run fragments and have exactly its facts.
     fn fragments(&self) -> Option<&dyn Fragments> {
         None
@@ -93,8 +99,8 @@ pub trait Fragments: Send + Sync {
     /// The schemas that inference has read on this node, and the version of these facts.
     fn schemas(&self) -> (&Schemas, Version);
 
-    /// The answer of any view. It needs views that take options.
-    fn last_write(&self, request: ViewLastWrite) -> BoxFuture<'_, Result<LastWrite, CallError>>;
+    /// The answer of any view. It needs views that take options. Older ones always count clears.
+    fn last_write(&self, request: ViewLastWrite, clears: Clears) -> BoxFuture<'_, Result<LastWrite, CallError>>;
 
     /// The calls since this was last asked, if they are recorded.
     fn take_traffic(&self) -> Vec<Traffic>;

@@ -5,7 +5,7 @@
 //! predicate. A plan that it asks to see rests on its own facts alone, which costs too much for every query.
 
 use crate::Result;
-use crate::context::Context;
+use crate::context::{Context, lock};
 use crate::count::count_up_to;
 use crate::dataset::Graphs;
 use crate::plan::Slot;
@@ -16,6 +16,7 @@ use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::query::{Estimate, Wanted};
 use foldhash::HashMap;
 use std::collections::BTreeSet;
+use std::sync::Mutex;
 
 /// The facts that a subject is assumed to have. Views keep no statistics of single subjects.
 pub const FACTS_OF_SUBJECT: u64 = 10;
@@ -37,6 +38,7 @@ const COUNTED_FACTS_MAX: usize = 4096;
 pub const CONFINED: &str = " # confined";
 
 /// A triple pattern that needs statistics.
+#[derive(Clone)]
 pub struct Estimated {
     pub slots: [Slot; 3],
     /// The only graph that it reads, if that is a named one and its size matters.
@@ -69,11 +71,14 @@ impl Estimated {
 #[derive(Default)]
 pub struct Statistics {
     /// By the numbers of the patterns.
-    pub counts: Vec<Counts>,
+    counts: Vec<Counts>,
+    /// Those of the patterns that were [prepared](crate::compile::prepared) while the query ran.
+    appended: Mutex<Vec<Counts>>,
     /// The facts of the database. Only an api node, and a fragment with a centre, know them.
     pub all_facts: f64,
 }
 
+#[derive(Clone, Copy)]
 pub struct Counts {
     pub facts: f64,
     /// By how much a bound subject, predicate and object divide them.
@@ -91,6 +96,15 @@ impl Counts {
 }
 
 impl Statistics {
+    pub fn counts(&self, pattern: usize) -> Counts {
+        self.counts.get(pattern).copied().unwrap_or_else(|| lock(&self.appended)[pattern - self.counts.len()])
+    }
+
+    /// Adds the statistics of the next patterns.
+    pub fn append(&self, more: Statistics) {
+        lock(&self.appended).extend(more.counts);
+    }
+
     pub async fn of(cx: &Context<'_>, estimated: &[Estimated]) -> Result<Statistics> {
         let (triples, graphs): (Vec<_>, Vec<_>) = estimated.iter().map(|triple| (triple.slots, triple.graph)).unzip();
         let term = |slot: Slot| slot.term_id(&cx.ids);
@@ -208,7 +222,7 @@ impl Statistics {
             facts: estimate.facts as f64,
             divisors: std::array::from_fn(|i| divisor(slots[i], distinct(estimate)[i])),
         });
-        Statistics { counts: counts.collect(), all_facts: 0.0 }
+        Statistics { counts: counts.collect(), ..Statistics::default() }
     }
 }
 

@@ -10,6 +10,7 @@ use super::exchange::Exchange;
 use super::problem::Problem;
 use super::rights::Right;
 use super::version::resolve;
+use crate::share::Work;
 use beam_client::{Client, Receipt, Subset};
 use beam_wire::env::Env;
 use beam_wire::{Code, LogIndex, Position, TransactionId, Version};
@@ -131,6 +132,7 @@ fn issued_for(key: &str) -> Option<TransactionId> {
 /// Answers `/outcome?key=KEY`: whether the write with a key is committed so far.
 pub async fn outcome(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
+    let _permit = exchange.permit(Work::History).await?;
     exchange.caller.require(Right::Write)?;
     if !matches!(exchange.head.method, Method::GET | Method::HEAD) {
         return Err(Problem::method("GET, HEAD"));

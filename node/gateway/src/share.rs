@@ -14,15 +14,17 @@ pub enum Work {
     LongText,
     /// Parsing SPARQL to explain a mistake. The memory of all such parses suffices for four of the largest.
     Parse,
+    /// A list of transactions, a difference, a revert, or the search for a key. An api node runs 16 for all gateways.
+    History,
 }
 
 impl Work {
-    const ALL: [Work; 4] = [Work::Upload, Work::Download, Work::LongText, Work::Parse];
+    const ALL: [Work; 5] = [Work::Upload, Work::Download, Work::LongText, Work::Parse, Work::History];
 
     /// How many run at once on a gateway.
     pub fn in_all(self) -> usize {
         match self {
-            Work::Upload | Work::Download | Work::Parse => 64,
+            Work::Upload | Work::Download | Work::Parse | Work::History => 64,
             Work::LongText => 4,
         }
     }
@@ -31,7 +33,7 @@ impl Work {
     pub fn for_each_token(self) -> usize {
         match self {
             Work::Upload => 16,
-            Work::Download => 4,
+            Work::Download | Work::History => 4,
             Work::LongText | Work::Parse => 2,
         }
     }
@@ -43,12 +45,13 @@ impl Work {
             Work::Download => "downloads of graphs",
             Work::LongText => "texts above 1 MiB",
             Work::Parse => "checks of syntax",
+            Work::History => "requests about the history",
         }
     }
 }
 
 /// The places for each kind of work, of a gateway or of a token.
-pub struct Shares([Arc<Semaphore>; 4]);
+pub struct Shares([Arc<Semaphore>; Work::ALL.len()]);
 
 impl Shares {
     pub fn new(places: fn(Work) -> usize) -> Shares {

@@ -1,21 +1,30 @@
 //! `beam config`: shows and changes the settings that the database stores with its facts.
 
 use super::connect::Connection;
+use super::inference::authors_of_axioms;
+use super::iri::{GraphUse, IriOption, iri_of};
 use super::{Output, runtime};
-use anyhow::{Context, Result, bail};
-use beam_client::{Client, Inference, Settings};
+use anyhow::{Context, Result, bail, ensure};
+use beam_client::{Client, Inference, Settings, Statement};
 use beam_wire::Position;
+use beam_wire::own::own_statement;
 use serde_json::{Map, Value, json};
 use std::fmt;
 
 const UNION_DEFAULT_GRAPH: &str = "union-default-graph";
 const INFERENCE: &str = "inference";
+const ONTOLOGY_GRAPHS: &str = "ontology-graphs";
+const ALLOW_WARNINGS: &str = "allow-shacl-warnings";
+/// The value of [`ONTOLOGY_GRAPHS`] while no graph is named.
+const ALL_GRAPHS: &str = "all";
 const PREFIX: &str = "prefix.";
 
 const KEYS: &str = "\
 Keys:
   union-default-graph   true: queries read all graphs together as their default graph; false by default
   inference             none, rdfs or owl: the axioms that queries follow; none by default
+  ontology-graphs       the graphs whose axioms count, with spaces between them, or all; all by default
+  allow-shacl-warnings  true: results of sh:Warning and sh:Info refuse no write; false by default
   prefix.NAME           the namespace of NAME: on the command line, on the web page and in exports";
 
 #[derive(clap::Args)]
@@ -73,6 +82,8 @@ struct Show {
 enum Key {
     UnionDefaultGraph,
     Inference,
+    OntologyGraphs,
+    AllowWarnings,
     Prefix(String),
 }
 
@@ -119,17 +130,26 @@ impl Show {
 
 fn values(settings: Settings) -> Vec<(Key, Value)> {
     let prefixes = settings.prefixes.into_iter().map(|(name, namespace)| (Key::Prefix(name), json!(namespace)));
-    [(Key::UnionDefaultGraph, json!(settings.union_default_graph)), (Key::Inference, json!(settings.inference.name()))]
-        .into_iter()
-        .chain(prefixes)
-        .collect()
+    let graphs = Vec::from_iter(settings.ontology_graphs).join(" ");
+    [
+        (Key::UnionDefaultGraph, json!(settings.union_default_graph)),
+        (Key::Inference, json!(settings.inference.name())),
+        (Key::OntologyGraphs, json!(if graphs.is_empty() { ALL_GRAPHS } else { &graphs })),
+        (Key::AllowWarnings, json!(settings.allow_shacl_warnings)),
+    ]
+    .into_iter()
+    .chain(prefixes)
+    .collect()
 }
 
 async fn set(client: &Client, key: &Key, value: &str) -> Result<()> {
+    let is_on = || value.parse().ok().with_context(|| format!("{key} is true or false, not {value:?}"));
     let version = match key {
-        Key::UnionDefaultGraph => {
-            let is_on = value.parse().ok().with_context(|| format!("{key} is true or false, not {value:?}"))?;
-            client.set_union_default_graph(is_on).await?
+        Key::UnionDefaultGraph => client.set_union_default_graph(is_on()?).await?,
+        Key::AllowWarnings => client.set_allow_shacl_warnings(is_on()?).await?,
+        Key::OntologyGraphs => {
+            let graphs = graphs_in(client, value).await.context(ONTOLOGY_GRAPHS)?;
+            client.set_ontology_graphs(&Vec::from_iter(graphs.iter().map(String::as_str))).await?
         }
         Key::Inference => {
             let level = Inference::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
@@ -141,12 +161,35 @@ async fn set(client: &Client, key: &Key, value: &str) -> Result<()> {
         }
     };
     eprintln!("{key} is {value} from version {version} on");
+
+    if matches!(key, Key::Inference | Key::OntologyGraphs) {
+        let settings = client.settings(Position::Latest).await?;
+        if settings.inference != Inference::None {
+            eprintln!("{}", authors_of_axioms(&settings));
+        }
+    }
     Ok(())
+}
+
+async fn graphs_in(client: &Client, value: &str) -> Result<Vec<String>> {
+    ensure!(!value.trim().is_empty(), "name at least one graph, or {ALL_GRAPHS}");
+    let mut graphs = Vec::new();
+    for name in value.split_whitespace().filter(|_| value != ALL_GRAPHS) {
+        ensure!(!name.ends_with(','), "put only spaces between the graphs, and no comma after {name:?}");
+        let iri = iri_of(IriOption::parse_graph(name)?.graph(client, &[Position::Latest], GraphUse::Ordinary).await?)?;
+        let any_fact = Statement::new(own_statement(&format!("ASK FROM <{iri}> {{ ?s ?p ?o }}"))).infer(false);
+        if client.query_statement(&any_fact, Position::Latest).await?.boolean() == Some(false) {
+            eprintln!("warning: the graph <{iri}> has no facts so far");
+        }
+        graphs.push(iri);
+    }
+    Ok(graphs)
 }
 
 async fn unset(client: &Client, key: &Key) -> Result<()> {
     let name = match key {
-        Key::UnionDefaultGraph => return set(client, key, "false").await,
+        Key::OntologyGraphs => return set(client, key, ALL_GRAPHS).await,
+        Key::UnionDefaultGraph | Key::AllowWarnings => return set(client, key, "false").await,
         Key::Inference => return set(client, key, "none").await,
         Key::Prefix(name) => name,
     };
@@ -162,8 +205,11 @@ fn key(text: &str) -> Result<Key, String> {
         Some(name) => Ok(Key::Prefix(name.strip_suffix(':').unwrap_or(name).to_owned())),
         None if text == UNION_DEFAULT_GRAPH => Ok(Key::UnionDefaultGraph),
         None if text == INFERENCE => Ok(Key::Inference),
+        None if text == ONTOLOGY_GRAPHS => Ok(Key::OntologyGraphs),
+        None if text == ALLOW_WARNINGS => Ok(Key::AllowWarnings),
         None => Err(format!(
-            "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE} and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
+            "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS} and {PREFIX}NAME, \
+             such as {PREFIX}ex. Settings of nodes are in topology.toml"
         )),
     }
 }
@@ -173,6 +219,8 @@ impl fmt::Display for Key {
         match self {
             Key::UnionDefaultGraph => f.write_str(UNION_DEFAULT_GRAPH),
             Key::Inference => f.write_str(INFERENCE),
+            Key::OntologyGraphs => f.write_str(ONTOLOGY_GRAPHS),
+            Key::AllowWarnings => f.write_str(ALLOW_WARNINGS),
             Key::Prefix(name) => write!(f, "{PREFIX}{name}"),
         }
     }

@@ -232,6 +232,9 @@ async fn ask_cluster(args: &Args) -> Result<(Version, Settings, Option<Term>)> {
         Some(graph) => Some(graph.graph(&client, &[position], GraphUse::Ordinary).await.context("--graph")?),
         None => None,
     };
+    if graph.is_none() {
+        super::shapes::warn_if_not_exported(&client, Position::Exact(version)).await?;
+    }
     client.close().await;
     Ok((version, settings, graph))
 }

@@ -4,7 +4,7 @@ use super::connect::Connection;
 use super::query::{Format, Found, position_of, print};
 use super::{runtime, sparql};
 use anyhow::Result;
-use beam_client::{Inference, Statement};
+use beam_client::{Inference, Settings, Statement};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -14,7 +14,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum Command {
-    /// List the axioms that inference ignores, or follows only in part; up to 100 for each unsupported term of OWL
+    /// List the axioms that inference ignores; up to 100 for each unsupported term of OWL
     Check {
         /// The version to read, as in `beam query`
         #[arg(long, default_value = "latest", allow_hyphen_values = true)]
@@ -30,12 +30,14 @@ enum Command {
 pub fn run(Args { command: Command::Check { at, format, connection } }: Args) -> Result<()> {
     runtime()?.block_on(connection.with_client(async |client| {
         let position = position_of(&at, client).await?;
-        match client.settings(position).await?.inference {
+        let settings = client.settings(position).await?;
+        match settings.inference {
             Inference::None => {
                 eprintln!("Inference is off. A query with --infer gets the level owl, which is checked here.")
             }
             level => eprintln!("The level of inference is {}.", level.name()),
         }
+        eprintln!("{}", authors_of_axioms(&settings));
         let prefixes = sparql::known_prefixes(client, position).await?;
         let mut answer = client.query_statement(&Statement::ignored_axioms(), position).await?;
         if print(&mut answer, format, &prefixes).await? == Found::Nothing {
@@ -43,4 +45,14 @@ pub fn run(Args { command: Command::Check { at, format, connection } }: Args) ->
         }
         Ok(())
     }))
+}
+
+/// Says who can change what other callers' queries and updates match.
+pub fn authors_of_axioms(settings: &Settings) -> String {
+    if settings.ontology_graphs.is_empty() {
+        return "The axioms of all graphs count, so every writer can change what the queries and updates of others match. \
+                To prevent that, run `beam config set ontology-graphs GRAPH`.".into();
+    }
+    let graphs = Vec::from_iter(settings.ontology_graphs.iter().map(|graph| format!("<{graph}>")));
+    format!("Only the writers of {} can add axioms. These count for the callers who may read them.", graphs.join(", "))
 }

@@ -9,6 +9,7 @@ use super::connect::Connection;
 use super::iri::{GraphUse, IriOption, iri_of};
 use super::logging::note;
 use super::plural::count;
+use super::shapes;
 use super::signals::stop_signal;
 use super::{Exit, runtime};
 use crate::load::files::{Files, find};
@@ -253,6 +254,13 @@ struct Load<'a> {
     shapes: Builder,
 }
 
+/// The facts are committed by now, so the load has not failed.
+fn report_shapes(outcome: Result<()>) {
+    if let Err(error) = outcome {
+        eprintln!("warning: cannot read which shapes are in force: {error:#}");
+    }
+}
+
 /// A file that is being loaded.
 struct Open {
     name: String,
@@ -300,11 +308,13 @@ impl<'a> Load<'a> {
         if !self.shapes.is_empty() {
             let written = self.client.write(std::mem::take(&mut self.shapes)).await;
             written.context("the data is loaded, but not the shapes that came with it")?;
+            report_shapes(shapes::after_load(self.client, &[Term::Iri(beam_client::SHAPES_GRAPH.into())].into()).await);
         }
         let took = (env.now() - began).as_secs_f64();
         self.journal.end();
         if !self.args.no_wait {
             until_applied(self.client).await?;
+            report_shapes(shapes::warn_of_stray_links(self.client).await);
         }
         let rate = HumanCount((all as f64 / took.max(0.001)) as u64);
         let applied = (env.now() - began).as_secs_f64();

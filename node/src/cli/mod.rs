@@ -42,6 +42,7 @@ mod restoring;
 mod revert;
 mod serve;
 mod service;
+mod shapes;
 mod shell;
 mod signals;
 mod software;

@@ -3,9 +3,10 @@
 use super::connect::Connection;
 use super::iri::{GraphUse, IriOption, iri_of};
 use super::query::position_of;
+use super::shapes::{self, Origin};
 use super::{runtime, sparql, table};
 use anyhow::{Context, Result, bail, ensure};
-use beam_client::{Client, Position, SHAPES_GRAPH, Statement, Term, ValidationReport, ValidationResult};
+use beam_client::{Client, Position, Statement, Term, ValidationReport, ValidationResult};
 use beam_rdf::format::Format as RdfFormat;
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::write::Triples;
@@ -62,17 +63,29 @@ pub fn run(args: Args) -> Result<()> {
             None => None,
         };
         let graph = graph.as_deref();
-        if args.shapes.is_empty() {
-            shapes = client.graph(Some(&Term::Iri(SHAPES_GRAPH.into())), position).await?.all().await?.triples;
+        let origin = if args.shapes.is_empty() { Origin::Database } else { Origin::Files };
+        if origin == Origin::Database {
+            shapes = shapes::stored(client, position).await?;
             ensure!(!shapes.is_empty(), "the database has no shapes: name a file with --shapes");
         }
         let report = client.validate(&Statement::validation(&shapes, graph)?, position).await?;
+        shapes::describe(client, &shapes, origin, position).await?;
         let mut prefixes = sparql::known_prefixes(client, Position::Recent).await?;
         declared.iter().for_each(|(name, namespace)| prefixes.declare(name, namespace));
         let results = report.results();
         print(&report, &results, args.format, &prefixes)?;
         match results.len() {
             0 => say_that_it_conforms(client, graph, position).await,
+            count @ ..RESULTS_MAX
+                if results.iter().all(ValidationResult::is_warning)
+                    && client.settings(position).await?.allow_shacl_warnings =>
+            {
+                eprintln!(
+                    "The data has no violation. The setting allow-shacl-warnings lets {} pass.",
+                    super::plural::count(count as u64, "result")
+                );
+                Ok(())
+            }
             1 => bail!("the data does not conform: 1 result"),
             RESULTS_MAX => bail!("the data does not conform. The validation has ended after {RESULTS_MAX} results"),
             count => bail!("the data does not conform: {count} results"),
@@ -96,7 +109,9 @@ fn print(report: &ValidationReport, results: &[ValidationResult], format: Format
         Format::Table if results.is_empty() => return Ok(()),
         Format::Table => {
             let mut rows = table::Rows::new(&["node", "path", "value", "problem", "severity"].map(String::from));
-            for ValidationResult { focus, path, value, message, severity, .. } in results.iter().cloned() {
+            for (depth, result) in results.iter().flat_map(ValidationResult::with_details) {
+                let ValidationResult { focus, path, value, message, severity, .. } = result.clone();
+                let message = "↳ ".repeat(depth) + &message;
                 rows.add(
                     &[Some(focus), path, value, Some(Term::string(shortened(&message, prefixes))), Some(severity)],
                     prefixes,

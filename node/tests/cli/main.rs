@@ -12,6 +12,7 @@ mod parquet;
 mod queries;
 mod renewal;
 mod serve;
+mod shapes;
 
 use beam_testbed::output::{fails, succeeds, text};
 use beam_testbed::{Home, Process, TopologyBuilder, eventually, to_toml};

@@ -190,3 +190,8 @@ pub fn select(pattern: &str) -> String {
 pub fn rows(database: &dyn Database, pattern: &str) -> Vec<String> {
     sorted(database.query(&select(pattern), None).expect(pattern).1)
 }
+
+/// The seed of generated input. It is that of the property tests, so one variable gives all of them other cases.
+pub fn seed() -> u64 {
+    std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a seed is a number"))
+}

@@ -1,95 +1,14 @@
-//! Inference by rewriting gives what forward chaining stores.
+//! Inference in a cluster: recursion, large ontologies, rights, and the cache of schemas.
 
-use crate::cluster::{Cluster, PREFIXES, rows, select};
+use crate::cluster::{Cluster, rows, select};
 use beam_client::{GraphSet, Inference, Position, Scope, Statement};
-use beam_engine::testing::{Database, Memory, w3c};
-use oxrdf::{Dataset, GraphName};
-use rand::seq::IndexedRandom;
-use rand::{Rng, SeedableRng, rngs::StdRng};
-use spareval::{QueryEvaluator, QueryResults};
-
-const RDF: &str = "PREFIX rdf: <http://www.w3.org/1999/02/22-rdf-syntax-ns#>";
-/// Rules of OWL 2 RL, for lists of two: the conclusion, and the premises.
-const RULES: [(&str, &str); 14] = [
-("?x a ?d", "?c owl:someValuesFrom ?e ; owl:onProperty ?p . ?d owl:someValuesFrom ?f ; owl:onProperty ?q . ?x a ?c .
-         ?p (rdfs:subPropertyOf|owl:equivalentProperty|^owl:equivalentProperty)* ?q .
-         ?e (rdfs:subClassOf|owl:equivalentClass|^owl:equivalentClass|owl:intersectionOf/rdf:rest*/rdf:first|^(owl:unionOf/rdf:rest*/rdf:first))* ?f"),
-    ("?x a ?d", "?c rdfs:subClassOf|owl:equivalentClass|^owl:equivalentClass ?d . ?x a ?c"),
-    ("?x ?q ?y", "?p rdfs:subPropertyOf|owl:equivalentProperty|^owl:equivalentProperty ?q . ?x ?p ?y"),
-    ("?x a ?c", "{ ?p rdfs:domain ?c . ?x ?p ?y } UNION { ?p rdfs:range ?c . ?y ?p ?x }"),
-    ("?y ?q ?x", "?p owl:inverseOf|^owl:inverseOf ?q . ?x ?p ?y"),
-    ("?y ?p ?x", "?p a owl:SymmetricProperty . ?x ?p ?y"),
-    ("?x ?p ?z", "?p a owl:TransitiveProperty . ?x ?p ?y . ?y ?p ?z"),
-    ("?x ?p ?z", "?p owl:propertyChainAxiom (?q ?r) . ?x ?q ?y . ?y ?r ?z"),
-    ("?x a ?c", "?c owl:intersectionOf (?d ?e) . ?x a ?d, ?e"),
-    ("?x a ?d, ?e", "?c owl:intersectionOf (?d ?e) . ?x a ?c"),
-    ("?x a ?c", "?c owl:unionOf (?d ?e) . ?x a ?f FILTER(?f IN (?d, ?e))"),
-    ("?x a ?c", "?c owl:someValuesFrom ?d ; owl:onProperty ?p . ?x ?p ?y . ?y a ?d"),
-    ("?x a ?c", "?c owl:hasValue ?y ; owl:onProperty ?p . ?x ?p ?y"),
-    ("?x ?p ?y", "?c owl:hasValue ?y ; owl:onProperty ?p . ?x a ?c"),
-];
-const AXIOMS: [&str; 14] = [
-    ":C% rdfs:subClassOf :C%",
-    ":C% owl:equivalentClass :C%",
-    ":p% rdfs:subPropertyOf :p%",
-    ":p% owl:equivalentProperty :p%",
-    ":p% rdfs:domain :C%",
-    ":p% rdfs:range :C%",
-    ":p% owl:inverseOf :p%",
-    ":p% a owl:SymmetricProperty",
-    ":p% a owl:TransitiveProperty",
-    ":p% owl:propertyChainAxiom (:p% :p%)",
-    ":C% owl:equivalentClass [ owl:intersectionOf (:C% :C%) ]",
-    ":C% owl:unionOf (:C% :C%)",
-    ":C% owl:equivalentClass [ owl:onProperty :p% ; owl:someValuesFrom :C% ]",
-    ":C% owl:equivalentClass [ owl:onProperty :p% ; owl:hasValue :n% ]",
-];
-const PATTERNS: [&str; 13] = [
-    "?x a :C%",
-    ":n% a ?c",
-    "?x :p% ?y",
-    "?x :p% ?x",
-    ":n% ?p ?y",
-    "?x ?p ?y FILTER STRSTARTS(STR(?x), 'x:n')",
-    "?x a :C% ; :p% ?y . ?y a :C%",
-    "?x :p%+ :n%",
-    "VALUES (?c ?p) { (:C% :p%) } ?x a ?c OPTIONAL { ?x ?p ?y }",
-    "?x :p% [] FILTER NOT EXISTS { ?x a :C% }",
-    "SELECT (COUNT(*) AS ?n) { [] a :C% }",
-    "SELECT ?x (COUNT(*) AS ?n) { ?x :p% ?y } GROUP BY ?x",
-    "SELECT DISTINCT ?y { ?x :p% ?y . ?y a :C% }",
-];
-/// So many of the first patterns lose no row when facts are added.
-const MONOTONIC_PATTERNS: usize = 8;
+use beam_engine::testing::{Database, w3c};
+use beam_wire::env::Sizes;
+use rand::{Rng, rngs::StdRng};
 
 /// Replaces each `%` by a digit below a limit.
 pub fn numbered(template: &str, limit: u8, random: &mut StdRng) -> String {
     template.chars().map(|c| if c == '%' { char::from(b'0' + random.random_range(0..limit)) } else { c }).collect()
-}
-
-/// Whether an axiom or a rule is of a kind that inference may follow only in part.
-fn has_limits(text: &str) -> bool {
-    ["propertyChainAxiom", "someValuesFrom", "hasValue"].iter().any(|word| text.contains(word))
-}
-
-/// Applies rules with Oxigraph's engine until nothing more follows.
-fn closure(mut facts: Dataset, rules: &[(&str, &str)]) -> Memory {
-    let evaluator = QueryEvaluator::new();
-    let parse = |(then, given)| {
-        spargebra::SparqlParser::new().parse_query(&format!("{PREFIXES} {RDF} CONSTRUCT {{ {then} }} {{ {given} }}"))
-    };
-    let rules = Vec::from_iter(rules.iter().map(|rule| parse(*rule).unwrap()));
-    let mut before = 0;
-    while std::mem::replace(&mut before, facts.len()) < facts.len() {
-        for rule in &rules {
-            let known = facts.clone();
-            let Ok(QueryResults::Graph(triples)) = evaluator.prepare(rule).execute(&known) else {
-                panic!("{rule} has no triples")
-            };
-            facts.extend(triples.map(|triple| triple.unwrap().in_graph(GraphName::DefaultGraph)));
-        }
-    }
-    Memory::new(facts.iter().map(|quad| quad.into_owned()))
 }
 
 fn ignored(cluster: &Cluster) -> Vec<beam_client::Row> {
@@ -98,52 +17,127 @@ fn ignored(cluster: &Cluster) -> Vec<beam_client::Row> {
     cluster.runtime.block_on(listing).unwrap().rows
 }
 
-/// A schema loses axioms until none is reported as ignored. So each schema ends with a comparison of exact answers.
+fn inferring(partitions: usize, facts: &str) -> Cluster {
+    let cluster = Cluster::with(partitions, None, Sizes::default());
+    cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
+    cluster.runtime.block_on(cluster.client.set_inference(Inference::Owl)).unwrap();
+    cluster
+}
+
+fn facts_read(cluster: &Cluster, pattern: &str) -> u64 {
+    cluster.runtime.block_on(async {
+        let mut answer = cluster.client.query(&select(pattern), Position::Latest).await.unwrap();
+        while answer.next().await.unwrap().is_some() {}
+        answer.summary().unwrap().facts_fetched
+    })
+}
+
 #[test]
-fn random_schemas_agree_with_their_closure() {
+fn a_pattern_reads_only_the_facts_that_it_can_reach() {
+    let rules = (0..60)
+        .map(|n| format!(":r{n} rdfs:subPropertyOf :rel ; owl:propertyChainAxiom (:rel :s{n}) ; rdfs:range :Place . "));
+    let way = (0..8).map(|n| format!(":n{n} :s{n} :n{} . ", n + 1));
+    let others = (0..2000).map(|n| format!(":other{n} :rel :hub ; :s1 :n1 . "));
+    let own = ":x :name 'x' . :y :rel :n0 . :z :in :hub . :hub a :Place . :Local owl:onProperty :in ; owl:someValuesFrom :Place";
+    let facts = String::from_iter(rules.chain(way).chain(others)) + own;
     for partitions in [1, 2] {
-        let mut cluster = Cluster::start(partitions);
-        cluster.infer = Some(true);
-        let random = &mut StdRng::seed_from_u64(partitions as u64);
-        let mut exact_with_limits = 0;
-        for _ in 0..20 {
-            let mut axioms = Vec::from_iter((0..7).map(|_| numbered(AXIOMS.choose(random).unwrap(), 5, random)));
-            let data = numbered(&":n% a :C% . :n% :p% :n% . :n% :p% :n% . ".repeat(5), 5, random);
-            while !compare_with_closure(&mut cluster, &format!("{data} {}", axioms.join(" . ")), random) {
-                let limited = axioms.iter().position(|axiom| has_limits(axiom));
-                axioms.remove(limited.unwrap_or_else(|| panic!("an axiom without limits is ignored: {axioms:?}")));
-            }
-            exact_with_limits += usize::from(axioms.iter().any(|axiom| has_limits(axiom)));
+        let cluster = inferring(partitions, &facts);
+        for (pattern, count) in [(":x ?p ?o", 1), (":y :rel ?o", 9), (":z a ?class", 1)] {
+            assert_eq!(rows(&cluster, pattern).len(), count, "{pattern}");
+            let read = facts_read(&cluster, pattern);
+            // An api node would rather fetch so small a database than make many round trips.
+            let may_fetch_all = partitions > 1 && count > 1;
+            assert!(may_fetch_all || (1..200).contains(&read), "{pattern} has read {read} facts");
         }
-        assert!(exact_with_limits >= 5, "only {exact_with_limits} schemas have kept an axiom with limits");
+        cluster.write("DELETE WHERE { :y ?p ?o }").unwrap();
+        assert_eq!(rows(&cluster, ":y ?p ?o").len(), 0);
     }
 }
 
-/// Stores facts and checks the answers to the patterns. Returns whether inference follows all of their axioms.
-///
-/// If it does not, no row may be wrong, and none may be missing that follows from the rules without limits.
-fn compare_with_closure(cluster: &mut Cluster, facts: &str, random: &mut StdRng) -> bool {
-    let stated = cluster.update(&format!("{PREFIXES} CLEAR ALL; INSERT DATA {{ {facts} }}"), None).unwrap();
-    let without_limits = Vec::from_iter(RULES.into_iter().filter(|(_, premises)| !has_limits(premises)));
-    let at_least = closure(stated.clone(), &without_limits);
-    let at_most = closure(stated, &RULES);
-
-    let is_complete = ignored(cluster).is_empty();
-    let patterns = if is_complete { &PATTERNS[..] } else { &PATTERNS[..MONOTONIC_PATTERNS] };
-    for pattern in patterns {
-        let pattern = numbered(pattern, 5, random);
-        let found = rows(&*cluster, &pattern);
-        let mut expected = rows(&at_most, &pattern);
-
-        // Paths do not follow the values of `owl:hasValue`.
-        let path_may_end_early = pattern.contains('+') && facts.contains("hasValue");
-        if !is_complete || path_may_end_early {
-            let required = rows(&at_least, &pattern);
-            expected.retain(|row| required.contains(row) || found.contains(row));
-        }
-        assert_eq!(found, expected, "{pattern} in {facts}");
+/// With tiny sizes, the reads of such a node are given up, and repeated by name.
+#[test]
+fn a_hub_gets_the_classes_of_its_rare_facts() {
+    let ranges = (0..6).map(|n| format!(":p{n} rdfs:range :C{n} . "));
+    let many = (0..400).map(|n| format!(":n{n} :p0 :hub ; :unknown :hub . "));
+    let facts = String::from_iter(ranges.chain(many));
+    for partitions in [1, 2] {
+        let mut cluster = Cluster::start(partitions);
+        cluster.infer = Some(true);
+        cluster.write(&format!("INSERT DATA {{ {facts} :a :p3 :hub . :b :p5 :hub }}")).unwrap();
+        assert_eq!(rows(&cluster, ":hub a ?class"), ["<x:C0> ", "<x:C3> ", "<x:C5> "]);
     }
-    is_complete
+}
+
+#[test]
+fn only_the_named_graphs_have_axioms() {
+    for partitions in [1, 2] {
+        let facts = ":o1 a :Order GRAPH :team { :Order rdfs:subClassOf :Draft } GRAPH :terms { :Order rdfs:subClassOf :Record }";
+        let mut cluster = inferring(partitions, facts);
+        let before = cluster.version();
+        assert_eq!(rows(&cluster, ":o1 a ?class").len(), 3);
+
+        cluster.runtime.block_on(cluster.client.set_ontology_graphs(&["x:terms"])).unwrap();
+        cluster.write("DELETE { ?s ?p ?o } WHERE { ?s a :Draft ; ?p ?o }").unwrap();
+        assert_eq!(rows(&cluster, ":o1 a ?class"), ["<x:Order> ", "<x:Record> "]);
+
+        let note = |value| format!("INSERT {{ ?s :seen {value} }} WHERE {{ ?s a :Paper }}");
+        let axiom = "INSERT DATA { GRAPH :terms { :Record rdfs:subClassOf :Paper } }";
+        cluster
+            .write(&[&note(":first"), axiom, &note(":second"), "DROP GRAPH :terms", &note(":third")].join(";"))
+            .unwrap();
+        assert_eq!(rows(&cluster, ":o1 :seen|a ?o"), ["<x:Order> ", "<x:second> "]);
+
+        cluster.position = before;
+        assert_eq!(rows(&cluster, ":o1 a ?class").len(), 3);
+    }
+}
+
+#[test]
+fn a_large_ontology_takes_neither_the_memory_nor_the_read_set_of_a_request() {
+    let cluster = inferring(1, &String::from_iter((0..2200).map(|n| format!(":U{n} owl:unionOf (:A{n} :B{n}) . "))));
+    cluster.write("INSERT DATA { :x a :A7 }").unwrap();
+    let client = &cluster.client;
+    cluster.runtime.block_on(async {
+        let query =
+            Statement::new(select(":x a ?class")).scope(Scope { memory_bytes: Some(2 << 20), ..Scope::default() });
+        assert_eq!(client.query_statement(&query, Position::Latest).await.unwrap().all().await.unwrap().rows.len(), 2);
+
+        let attempts = &std::sync::atomic::AtomicUsize::new(0);
+        let counting = client.transaction(|tx| async move {
+            assert_eq!(attempts.fetch_add(1, std::sync::atomic::Ordering::Relaxed), 0, "it has had a conflict");
+            tx.query(&select(":x a ?class")).await?;
+            client.update("INSERT DATA { <x:other> a <x:Other> }").await?;
+            tx.insert(["x:x", "x:is", "x:seen"].map(|iri| beam_client::Term::Iri(iri.into())), None)
+        });
+        counting.await.unwrap();
+    });
+}
+
+#[test]
+fn special_names_of_other_stores_are_served_or_refused() {
+    let cluster = inferring(1, ":a :p 1 GRAPH :g { :b :p 2, 3 }");
+    for (graph, count) in [
+        ("http://rdf4j.org/schema/rdf4j#nil", 1),
+        ("http://www.ontotext.com/disable-sameAs", 1),
+        ("tag:stardog:api:context:named", 2),
+        ("tag:stardog:api:context:all", 3),
+    ] {
+        assert_eq!(
+            cluster.query(&format!("SELECT * FROM <{graph}> {{ ?s ?p ?o }}"), None).unwrap().1.len(),
+            count,
+            "{graph}"
+        );
+    }
+    for query in [
+        "ASK FROM <http://www.ontotext.com/implicit> { ?s ?p ?o }",
+        "ASK { GRAPH <http://www.ontotext.com/explicit> { ?s ?p ?o } }",
+        "ASK { ?s <http://www.openrdf.org/schema/sesame#directType> ?o }",
+        "ASK { ?s <tag:stardog:api:property:directSubClassOf>+ ?o }",
+    ] {
+        assert!(cluster.query(query, None).unwrap_err().contains("does not serve"), "{query}");
+    }
+    let error = cluster.write("CLEAR GRAPH <http://rdf4j.org/schema/rdf4j#nil>").unwrap_err();
+    assert!(error.to_string().contains("write <urn:x-arq:DefaultGraph>"), "{error}");
 }
 
 #[test]
@@ -158,25 +152,33 @@ fn other_rules_see_the_value_that_a_class_gives() {
             ["?x a :Food", ":meat a ?x", ":ann :buys ?x", "?x a :Eater"].map(|own| rows(&cluster, own).concat());
         assert_eq!(found, ["<x:meat> ", "<x:Food> ", "<x:meat> ", "<x:rex> "]);
         assert_eq!(ignored(&cluster).len(), 0);
-        cluster.write("INSERT DATA { :eats a owl:TransitiveProperty }").unwrap();
-        assert_eq!(ignored(&cluster).len(), 1);
+        cluster.write("INSERT DATA { :eats a owl:TransitiveProperty . :meat :eats :grass }").unwrap();
+        assert_eq!(rows(&cluster, ":ann :buys ?x"), ["<x:grass> ", "<x:meat> "]);
     }
 }
 
 #[test]
 fn an_api_node_reads_the_schema_again_only_when_it_has_changed() {
+    let axioms = String::from_iter((0..300).map(|n| format!(":C{n} rdfs:subClassOf :Top . ")));
+    let data = String::from_iter((0..40).map(|n| format!(":n{n} :p {n} . ")));
     let cluster = Cluster::start(2);
-    let query = Statement::new(select("?x a :C7")).infer(true);
-    let bytes_after = |facts: &str| {
-        cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
+    let query = Statement::new(select("?x :other ?y")).infer(true);
+    let bytes_after = |update: &str| {
+        cluster.write(update).unwrap();
         let plan = cluster.runtime.block_on(cluster.client.explain_statement(&query, Position::Latest, true)).unwrap();
         plan.operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| traffic.bytes).sum::<u64>()
     };
-    bytes_after(&String::from_iter((0..300).map(|n| format!(":C{n} rdfs:subClassOf :Top . "))));
+    bytes_after(&format!("INSERT DATA {{ GRAPH :terms {{ {axioms} }} }}"));
+
     // Each of the four api nodes may have to read it once.
-    let kept = (0..4).map(|n| bytes_after(&format!(":dog{n} a :C7"))).min().unwrap();
-    let read = bytes_after(":Dog rdfs:subClassOf :C7");
-    assert!(10 * kept < read, "{kept} and {read} bytes");
+    let kept = (0..4).map(|n| bytes_after(&format!("INSERT DATA {{ :dog{n} a :C7 }}"))).min().unwrap();
+    let after_clear = |_| {
+        bytes_after(&format!("INSERT DATA {{ GRAPH :data {{ {data} }} }}"));
+        bytes_after("DROP GRAPH :data")
+    };
+    let cleared = (0..4).map(after_clear).min().unwrap();
+    let read = bytes_after("INSERT DATA { :Dog rdfs:subClassOf :C7 }");
+    assert!(10 * kept.max(cleared) < read, "{kept}, {cleared} and {read} bytes");
 }
 
 /// Each kind of wine makes a further one, by an intersection and through restrictions that are only implied.
@@ -204,18 +206,6 @@ fn many_definitions_build_on_one_another() {
         assert_eq!(rows(&cluster, ":white a ?c FILTER CONTAINS(STR(?c), 'Kind')").len(), 5);
         assert_eq!(ignored(&cluster).len(), 0);
     }
-}
-
-#[test]
-fn restrictions_count_against_the_memory_of_a_query() {
-    let cluster = Cluster::start(1);
-    let axioms = String::from_iter((0..300).map(|n| format!(":R owl:onProperty :p{n} ; owl:hasValue {n} . ")));
-    cluster.write(&format!("INSERT DATA {{ {axioms} }}")).unwrap();
-    let scope = Scope { memory_bytes: Some(8 << 20), ..Scope::default() };
-    let query = Statement::new(select("?x :other ?y")).infer(true).scope(scope);
-    let answer = async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
-    let error = cluster.runtime.block_on(answer).unwrap_err();
-    assert!(error.to_string().contains("the restrictions of the schema"), "{error}");
 }
 
 #[test]
@@ -261,4 +251,34 @@ fn versions_rights_graphs_and_updates_have_their_own_answers() {
         cluster.position = before;
         assert_eq!(animals(&cluster), "<x:rex> <x:tom> ");
     }
+}
+
+#[test]
+fn callers_share_a_schema_only_if_they_see_the_same_axioms() {
+    let facts =
+        ":x a :A GRAPH :terms { :A rdfs:subClassOf :B } GRAPH :more { :B rdfs:subClassOf :C } GRAPH :data { :y a :A }";
+    for partitions in [1, 2] {
+        let cluster = inferring(partitions, facts);
+        let classes = |graphs: &str| {
+            let read =
+                Some(GraphSet { default: true, named: graphs.split(' ').map(|name| format!("x:{name}")).collect() });
+            let query = Statement::new(select(":x a ?class")).scope(Scope { read, ..Scope::default() });
+            let answer = async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
+            cluster.runtime.block_on(answer).unwrap().rows.len()
+        };
+        let callers = ["terms", "terms data", "terms more", "more", "data"];
+        assert_eq!(callers.map(classes), [2, 2, 3, 1, 1]);
+        cluster.write("INSERT DATA { GRAPH :data { :A rdfs:subClassOf :D } }").unwrap();
+        assert_eq!(callers.map(classes), [2, 3, 3, 1, 2]);
+    }
+}
+
+#[test]
+fn paths_agree_with_triple_patterns() {
+    let facts = ":A owl:equivalentClass :B . :B owl:equivalentClass :C . :p owl:inverseOf :q . :a :p 1, :b .
+        :opposite rdfs:subPropertyOf owl:inverseOf";
+    let cluster = inferring(1, facts);
+    assert_eq!(rows(&cluster, ":A owl:equivalentClass? ?x").len(), 3);
+    assert_eq!(rows(&cluster, "?x :q+ ?y"), ["<x:b> <x:a> "]);
+    assert_eq!(ignored(&cluster).len(), 1);
 }

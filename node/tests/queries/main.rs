@@ -6,10 +6,12 @@ mod differential;
 mod inference;
 mod limits;
 mod live;
+mod owl_rl;
 mod panics;
 mod partitioned;
 mod search;
 mod shapes;
+mod shapes_generated;
 mod union;
 
 use beam_engine::testing::w3c::run_suites;

@@ -1,19 +1,17 @@
 //! Validation gives the reports of the W3C's tests, and a commit is refused exactly if its version would not conform.
 
-use crate::cluster::{Cluster, rows};
-use crate::inference::numbered;
+use crate::cluster::{Cluster, PREFIXES, rows};
 use beam_client::{
     Builder, ClientError, Inference, OnConflict, Position, Revert, SHAPES_GRAPH, Statement, Term, ValidationReport,
 };
 use beam_engine::testing::{Database, w3c};
 use beam_rdf::convert::from_quad;
 use beam_wire::Code;
+use beam_wire::env::Sizes;
 use oxrdf::Dataset;
 use oxrdfio::{RdfFormat, RdfParser};
-use rand::seq::IndexedRandom;
-use rand::{SeedableRng, rngs::StdRng};
 
-fn validate(cluster: &Cluster, shapes: &[[Term; 3]]) -> Result<ValidationReport, ClientError> {
+pub fn validate(cluster: &Cluster, shapes: &[[Term; 3]]) -> Result<ValidationReport, ClientError> {
     cluster.runtime.block_on(cluster.client.validate(&Statement::validation(shapes, None)?, Position::Latest))
 }
 
@@ -40,8 +38,9 @@ fn comparable(triples: &[[Term; 3]], node: &Term) -> Vec<String> {
             _ => format!("{predicate:?} {object:?}"),
         }
     };
-    let mut properties =
-        Vec::from_iter(triples.iter().filter(|[s, p, _]| s == node && !is(p, "#resultMessage")).map(property));
+    let mut properties = Vec::from_iter(
+        triples.iter().filter(|[s, p, _]| s == node && !is(p, "#resultMessage") && !is(p, "#detail")).map(property),
+    );
     properties.sort();
     properties
 }
@@ -73,77 +72,6 @@ fn the_w3c_tests_of_shacl_pass() {
         }
         assert!(count > 90 && failures.is_empty(), "of {count} on {partitions}:\n{}", failures.join("\n"));
     }
-}
-
-const TARGETS: [&str; 4] =
-    ["sh:targetClass :C%", "sh:targetSubjectsOf :p%", "sh:targetObjectsOf :p%", "sh:targetClass :C0, :C1"];
-const PATHS: [&str; 6] = [
-    ":p%",
-    ":p%",
-    "[ sh:inversePath (:p% :p%) ]",
-    "(:p% [ sh:zeroOrOnePath :p% ])",
-    "[ sh:oneOrMorePath :p% ]",
-    "[ sh:alternativePath (:p% [ sh:zeroOrMorePath [ sh:inversePath :p% ] ]) ]",
-];
-const CONSTRAINTS: [&str; 10] = [
-    "sh:minCount 1",
-    "sh:maxCount 1",
-    "sh:class :C%",
-    "sh:not [ sh:class :C% ]",
-    "sh:disjoint :p%",
-    "sh:property [ sh:path :p% ; sh:maxCount 1 ]",
-    "sh:xone ([ sh:class :C% ] [ sh:path :p% ; sh:hasValue :n% ])",
-    "sh:closed true ; sh:ignoredProperties (:p0 :p1)",
-    "sh:qualifiedValueShape [ sh:class :C% ] ; sh:qualifiedMaxCount 1",
-    "sh:sparql [ sh:select 'SELECT $this { $this $PATH ?v . ?v <x:p%> $this }' ]",
-];
-const FACTS: [&str; 6] = [
-    ":n% :p% :n% .",
-    ":n% :p% :n% .",
-    "GRAPH :g { :n% :p% :n% }",
-    ":n% a :C% .",
-    ":n% a :C% .",
-    ":C% rdfs:subClassOf :C% .",
-];
-
-/// A second cluster has no shapes. It takes each write, and is validated as a whole.
-#[test]
-fn a_write_is_refused_if_and_only_if_the_whole_would_not_conform() {
-    let (guarded, mut free) = (Cluster::start(2), Cluster::start(1));
-    let random = &mut StdRng::seed_from_u64(1);
-    let mut refusals = 0;
-    for constraint in CONSTRAINTS.repeat(2) {
-        let [target, path] = [&TARGETS[..], &PATHS].map(|list| list.choose(random).unwrap());
-        let shape = numbered(&format!(":S {target} ; sh:property [ sh:path {path} ; {constraint} ]"), 3, random);
-        guarded
-            .write(&format!(
-                "CLEAR ALL; CLEAR GRAPH <{SHAPES_GRAPH}>; INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}"
-            ))
-            .unwrap();
-        let stored = async { guarded.client.graph(Some(&iri(SHAPES_GRAPH)), Position::Latest).await?.all().await };
-        let shapes = guarded.runtime.block_on(stored).unwrap().triples;
-        free.write("CLEAR ALL").unwrap();
-        for _ in 0..15 {
-            let [deletes, inserts] =
-                [5, 2].map(|count| String::from_iter((0..count).map(|_| *FACTS.choose(random).unwrap())));
-            let update = numbered(
-                &format!("DELETE DATA {{ {deletes} }}; INSERT DATA {{ {inserts} }}").replace('.', ". "),
-                3,
-                random,
-            );
-            free.write(&update).unwrap();
-            match (guarded.write(&update), validate(&free, &shapes).unwrap()) {
-                (Ok(()), report) if report.conforms() => {}
-                (Err(ClientError::Violation(violation)), report) => {
-                    assert_eq!(violation.report.results().first(), report.results().first(), "{shape} after {update}");
-                    refusals += 1;
-                    free.replace(&guarded.content());
-                }
-                other => panic!("{shape} after {update}: {other:?}"),
-            }
-        }
-    }
-    assert!((20..200).contains(&refusals), "{refusals}");
 }
 
 fn iri(text: &str) -> Term {
@@ -230,8 +158,10 @@ fn a_query_reads_a_list_of_the_shapes_graph() {
 fn shapes_that_cannot_be_kept_are_refused() {
     let cluster = Cluster::start(1);
     for (constraint, says) in [
-        ("sh:node :S", "refers to itself"),
+        ("sh:not :S", "refers to itself"),
         ("sh:path :p ; sh:minCount 'one'", "whole number"),
+        ("sh:in 1 ; sh:property [ sh:path :zip ; sh:pattern '(?=a)' ], [ sh:path :p ; sh:maxCount -1 ]", "3 obstacles"),
+        ("sh:property [ sh:path :zip ; sh:pattern '(?=a)' ]", "with the path <x:zip>"),
         ("sh:in :list", "must be a list"),
         ("sh:pattern '('", "regular expression"),
         ("sh:sparql [ sh:select 'SELECT $this { FILTER(NOW()) }' ]", "cannot call NOW"),
@@ -242,4 +172,230 @@ fn shapes_that_cannot_be_kept_are_refused() {
             .unwrap_err();
         assert!(error.to_string().contains(says), "{error}");
     }
+}
+
+pub fn stored(cluster: &Cluster) -> Vec<[Term; 3]> {
+    let reading = async { cluster.client.graph(Some(&iri(SHAPES_GRAPH)), Position::Latest).await?.all().await };
+    cluster.runtime.block_on(reading).unwrap().triples
+}
+
+fn with_shapes(shapes: &str, data: &str) -> Cluster {
+    let cluster = Cluster::with(1, None, Sizes::default());
+    cluster.write(&format!("INSERT DATA {{ {data} GRAPH <{SHAPES_GRAPH}> {{ {shapes} }} }}")).unwrap();
+    cluster
+}
+
+/// Whether the shapes let some facts in.
+#[track_caller]
+fn passes(cluster: &Cluster, facts: &str) -> bool {
+    match cluster.write(&format!("INSERT DATA {{ {facts} }}")) {
+        Err(ClientError::Violation(_)) => false,
+        outcome => outcome.map(|()| true).unwrap(),
+    }
+}
+
+#[test]
+fn recursion_ends_on_cycles_and_long_lists() {
+    let shapes = ":S sh:targetNode :n0 ; sh:property [ sh:path :next ; sh:node :S ], [ sh:path :bad ; sh:maxCount 0 ]";
+    let cluster =
+        with_shapes(shapes, &String::from_iter((0..300).map(|n| format!(":n{n} :next :n{} . ", (n + 1) % 300))));
+    assert!(!passes(&cluster, ":n299 :bad 1"));
+    assert!(passes(&cluster, ":a :next :b . :b :next :a, :c . :c :bad 1"));
+    assert!(!passes(&cluster, ":n7 :next :a"));
+}
+
+#[test]
+fn shared_shapes_take_no_exponential_time() {
+    let layer = |n: usize| {
+        let next = n + 1;
+        format!(
+            ":L{n} sh:and (:L{next} :L{next}) ; sh:property [ sh:path :p ; sh:node :L{next} ], [ sh:path :q ; sh:node :L{next} ] .
+             :A{n} sh:path :p ; sh:property :A{next}, :B{next} . :B{n} sh:path :q ; sh:property :A{next}, :B{next} . "
+        )
+    };
+    let ends = ":L0 sh:targetClass :Doc ; sh:property :A0 . :L30 sh:property :A30 . :A30 sh:path :bad ; sh:maxCount 0 . :B30 sh:path :p";
+    let cluster = with_shapes(&(String::from_iter((0..30).map(layer)) + ends), "");
+    assert!(passes(&cluster, ":a a :Doc ; :p :a ; :q :a"));
+    assert!(!passes(&cluster, ":a :bad 1"));
+    assert!(!passes(&cluster, ":b a :Doc ; :p :b ; :q :b ; :bad 1"));
+}
+
+#[test]
+fn a_refusal_says_why_a_nested_shape_has_failed() {
+    let address = "[ sh:property [ sh:path :zip ; sh:minCount 1 ; sh:message 'needs a zip' ] ]";
+    let cluster = with_shapes(
+        &format!(":S sh:targetClass :Firm ; sh:property [ sh:path :at ; sh:node {address} ]"),
+        ":old :at :secret",
+    );
+    let refusal = |facts| match cluster.write(&format!("INSERT DATA {{ {facts} }}")) {
+        Err(ClientError::Violation(violation)) => violation,
+        other => panic!("{other:?}"),
+    };
+    assert!(refusal(":new a :Firm ; :at :home").to_string().contains("\n    <x:home> <x:zip>: needs a zip"));
+
+    let hidden = refusal(":old a :Firm . :secret :is :guessed");
+    assert_eq!(hidden.report.results()[0].details[0].focus, iri("x:secret"));
+    assert!(!format!("{:?}", hidden.restricted).contains("secret"));
+}
+
+#[test]
+fn classes_and_named_values_of_the_shapes_graph_count() {
+    let shapes = ":Element a owl:Class, sh:NodeShape ; sh:property [ sh:path :kind ; sh:minCount 1 ; sh:class :Kind ] .
+        :Package rdfs:subClassOf :Element . :library a :Kind . :example a :Package";
+    let cluster = with_shapes(shapes, ":Wheel rdfs:subClassOf :Package");
+    let writes = [":a a :Package", ":a a :Wheel", ":a a :Wheel ; :kind :other", ":a a :Wheel ; :kind :library"];
+    assert_eq!(writes.map(|facts| passes(&cluster, facts)), [false, false, false, true]);
+}
+
+#[test]
+fn datatypes_with_a_grammar_are_checked() {
+    let cases = [
+        ("dateTimeStamp", "2020-01-01T00:00:00Z", "2020-01-01T00:00:00"),
+        ("dateTimeStamp", "2020-02-29T00:00:00+01:00", "2021-02-29T00:00:00Z"),
+        ("hexBinary", "0aFF", "abc"),
+        ("base64Binary", "QUJD QQ==", "QR=="),
+        ("language", "de-AT", "not a tag"),
+        ("normalizedString", " a  b", "a\\n"),
+        ("token", "a b", "a  b"),
+        ("NMTOKEN", "1.a", "a b"),
+        ("Name", "a:b", "1a"),
+        ("NCName", "é-1", "a:b"),
+        ("QName", "a:b", "a:b:c"),
+    ];
+    let xsd = |name| format!("<http://www.w3.org/2001/XMLSchema#{name}>");
+    let shapes = cases.map(|(name, ..)| format!(":{name} sh:targetObjectsOf :{name} ; sh:datatype {} . ", xsd(name)));
+    let cluster = with_shapes(&shapes.concat(), "");
+    for (name, valid, invalid) in cases {
+        assert_eq!(
+            [valid, invalid].map(|text| passes(&cluster, &format!(":s :{name} '{text}'^^{}", xsd(name)))),
+            [true, false],
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn a_setting_lets_warnings_pass() {
+    let shapes = ":S sh:targetClass :Car ; sh:property [ sh:path :owner ; sh:minCount 1 ; sh:severity sh:Warning ], [ sh:path :id ; sh:maxCount 1 ]";
+    let cluster = with_shapes(shapes, "");
+    let allow = |is_on| cluster.runtime.block_on(cluster.client.set_allow_shacl_warnings(is_on));
+    assert!(!passes(&cluster, ":car a :Car"));
+    allow(true).unwrap();
+    assert_eq!([":car a :Car", ":car :id 1, 2"].map(|facts| passes(&cluster, facts)), [true, false]);
+
+    violates(allow(false));
+    violates(cluster.write("DROP GRAPH <urn:beam:config>"));
+    assert!(passes(&cluster, ":car :owner :ann"));
+    allow(false).unwrap();
+    assert!(!passes(&cluster, ":van a :Car"));
+}
+
+#[test]
+fn each_linked_graph_is_validated_by_itself() {
+    let shapes = format!(
+        ":S sh:targetSubjectsOf :salary ; sh:property [ sh:path :salary ; sh:maxCount 1 ] .
+         :a sh:shapesGraph <{SHAPES_GRAPH}> . :b sh:shapesGraph <{SHAPES_GRAPH}>, :rules"
+    );
+    let cluster = with_shapes(&shapes, "GRAPH :b { :bob :salary 1 . :car a :Car }");
+    let writes = ["GRAPH :a { :bob :salary 2 }", "GRAPH :b { :bob :salary 2 }", "GRAPH :c { :bob :salary 3, 4 }"];
+    assert_eq!(writes.map(|facts| passes(&cluster, facts)), [true, false, true]);
+
+    let rule =
+        "INSERT DATA { GRAPH :rules { :T sh:targetClass :Car ; sh:property [ sh:path :owner ; sh:minCount 1 ] } }";
+    let writer = cluster.writer();
+    let by_writer =
+        |update| cluster.runtime.block_on(writer.update(&format!("{PREFIXES} {update}"))).unwrap_err().code();
+    assert_eq!(by_writer(rule), Some(Code::Denied));
+    violates(cluster.write(rule));
+    cluster.write(&format!("{rule} ; INSERT DATA {{ GRAPH :b {{ :car :owner :bob }} }}")).unwrap();
+    assert_eq!(by_writer("DROP GRAPH :rules"), Some(Code::Denied));
+    let as_a_gateway = cluster.runtime.block_on(async {
+        let mut upload = cluster.client.on_behalf_of("token".parse().unwrap()).bulk().await?;
+        upload.clear_graph(Some(&iri("x:rules")));
+        upload.commit().await
+    });
+    assert_eq!(as_a_gateway.unwrap_err().code(), Some(Code::Denied));
+    assert_eq!(
+        ["GRAPH :a { :van a :Car }", "GRAPH :b { :van a :Car }"].map(|facts| passes(&cluster, facts)),
+        [true, false]
+    );
+
+    let mut shapes = stored(&cluster);
+    assert!(validate(&cluster, &shapes).unwrap().conforms());
+    shapes.push(["x:a", "http://www.w3.org/ns/shacl#shapesGraph", "x:rules"].map(iri));
+    assert_eq!(validate(&cluster, &shapes).unwrap().results()[0].focus, iri("x:van"));
+}
+
+#[test]
+fn shapes_may_be_larger_than_an_entry() {
+    let cluster = with_shapes("", ":car a :Car");
+    let shapes = || {
+        let mut builder = Builder::new();
+        let sh = |name| iri(&format!("http://www.w3.org/ns/shacl#{name}"));
+        let noise =
+            |n: u64| Term::string(String::from_iter((0..2000).map(|i| format!("{:x}", (n << 16 | i).wrapping_pow(7)))));
+        let comments = (1..120).map(|n| [iri("x:S"), sh("description"), noise(n)]);
+        for fact in
+            comments.chain([[iri("x:S"), sh("targetClass"), iri("x:Car")], [iri("x:S"), sh("class"), iri("x:Asset")]])
+        {
+            builder.insert(fact, Some(iri(SHAPES_GRAPH))).unwrap();
+        }
+        builder
+    };
+    let writer = cluster.writer();
+    assert_eq!(cluster.runtime.block_on(writer.write(shapes())).unwrap_err().code(), Some(Code::Denied));
+    violates(cluster.runtime.block_on(cluster.client.write(shapes())));
+    assert!(passes(&cluster, ":car a :Asset"));
+    cluster.runtime.block_on(cluster.client.write(shapes())).unwrap();
+    assert!(!passes(&cluster, ":van a :Car"));
+}
+
+#[test]
+fn writers_of_different_items_do_not_conflict() {
+    let unique = "SELECT $this { $this <x:code> ?code . ?other <x:code> ?code ; a <x:Item> FILTER(?other != $this) }";
+    let shapes = format!(
+        ":S sh:targetSubjectsOf :item ; sh:property [ sh:path :item ; sh:class :Item ; sh:minCount 1 ] .
+         :T sh:targetClass :Item ; sh:sparql [ sh:select '{unique}' ] ; sh:property [ sh:path :in ; sh:node :S ]"
+    );
+    let item = |n: u64| format!(":all :item :i{n} . :i{n} a :Item ; :code {n} ; :in :all . ");
+    let cluster = with_shapes(&shapes, &String::from_iter((100..110).map(item)));
+    assert!(!passes(&cluster, ":twin a :Item ; :code 100"));
+
+    let Position::Exact(before) = cluster.version() else { unreachable!() };
+    let updates = Vec::from_iter((0..16).map(|n| format!("{PREFIXES} INSERT DATA {{ {} }}", item(n))));
+    cluster
+        .runtime
+        .block_on(futures::future::try_join_all(updates.iter().map(|own| cluster.client.update(own))))
+        .unwrap();
+    let Position::Exact(after) = cluster.version() else { unreachable!() };
+    // An api node that does not know the shapes yet appends a write twice, and a few hashes share their slots.
+    assert!(after.index.0 - before.index.0 < 48, "{before} and {after}");
+}
+
+#[test]
+fn queries_keep_their_meaning_for_single_nodes() {
+    let shapes = ":A sh:target [ sh:select 'SELECT ?this { ?o a <x:O> OPTIONAL { ?o <x:b> ?this } }' ] ;
+            sh:property [ sh:path :n ; sh:maxCount 1 ] .
+        :B sh:target [ sh:select 'SELECT ?this { ?this <x:p>* ?y }' ] ; sh:nodeKind sh:IRI .
+        :C sh:targetClass :Car ; sh:sparql [ sh:select 'SELECT $this { $this <x:owner> ?o } HAVING(COUNT(*) < 1)' ]";
+    let cluster = with_shapes(shapes, ":o a :O");
+    for (facts, is_valid) in [
+        (":z :n :one, :two", true),
+        (":o :b :z", false),
+        (":a :q 1", false),
+        (":van a :Car ; :owner :ann . :car a :Car", false),
+        (":van a :Car ; :owner :ann", true),
+    ] {
+        assert_eq!(passes(&cluster, facts), is_valid, "{facts}");
+    }
+}
+
+#[test]
+fn a_distant_result_keeps_its_severity() {
+    let shapes = ":P sh:targetClass :Head ; sh:path :next ;
+        sh:property :P, [ sh:path :odd ; sh:maxCount 0 ; sh:severity sh:Warning ], [ sh:path :bad ; sh:maxCount 0 ]";
+    let lists = String::from_iter((0..40).map(|n| format!(":a{n} :next :a{0} . :b{n} :next :b{0} . ", n + 1)));
+    let cluster = with_shapes(shapes, &(lists + ":a40 :odd 1 . :b40 :bad 1"));
+    cluster.runtime.block_on(cluster.client.set_allow_shacl_warnings(true)).unwrap();
+    assert_eq!([":a0 a :Head", ":b0 a :Head"].map(|facts| passes(&cluster, facts)), [true, false]);
 }

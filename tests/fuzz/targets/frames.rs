@@ -127,6 +127,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ViewIndexes => call::<beam_wire::message::search::ViewIndexes>,
         Kind::ApiIndexes => call::<beam_wire::message::search::ApiIndexes>,
         Kind::ViewLastWrite => call::<beam_wire::message::view::ViewLastWrite>,
+        Kind::ViewLastFactWrite => call::<view::ViewLastFactWrite>,
         Kind::ViewSample => call::<beam_wire::message::fragment::ViewSample>,
         Kind::ViewPieceOf => call::<beam_wire::message::contain::ViewPieceOf>,
         Kind::ClientClaim => call::<beam_wire::message::contain::ClientClaim>,

@@ -23,6 +23,12 @@ pub const SHAPES_GRAPH: &str = "http://rdf4j.org/schema/rdf4j#SHACLShapeGraph";
 /// The predicate of the setting whose value is the [name](Inference::name) of a level of inference.
 pub const INFERENCE: &str = "urn:beam:inference";
 
+/// The predicate of the setting whose values are the graphs of the ontology. Without one, all graphs of data count.
+pub const ONTOLOGY_GRAPH: &str = "urn:beam:ontology-graph";
+
+/// The predicate of the setting that lets writes pass whose SHACL results are only warnings or information.
+pub const ALLOW_WARNINGS: &str = "urn:beam:allow-shacl-warnings";
+
 /// Names the union of all named graphs, as in Apache Jena.
 pub const UNION_GRAPH: &str = "urn:x-arq:UnionGraph";
 
@@ -73,6 +79,17 @@ pub static RESERVED: LazyLock<Reserved> = LazyLock::new(|| {
         union_is_on,
     }
 });
+
+/// The fact that is present while [`ALLOW_WARNINGS`] is on.
+#[doc(hidden)]
+pub static WARNINGS_PASS: LazyLock<Fact> =
+    LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(ALLOW_WARNINGS.into())), ..RESERVED.union_is_on });
+
+/// Whether writing a fact counts as a change of the shapes in any database.
+#[doc(hidden)]
+pub fn governs_validation(fact: &Fact) -> bool {
+    fact.graph == RESERVED.shapes || (fact.graph == RESERVED.settings && fact.predicate == WARNINGS_PASS.predicate)
+}
 
 impl Reserved {
     /// The graphs that hold no data. Only admins write them, and "all graphs" leaves them out.

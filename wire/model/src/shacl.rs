@@ -15,6 +15,10 @@ pub const RESULTS_MAX: usize = 100_000;
 const REPORT_MARK: &str = "\nreport: ";
 /// The results that the text for people names.
 const RESULTS_SHOWN: usize = 5;
+/// The lines that it has for one result with its details.
+const LINES_OF_RESULT_MAX: usize = 6;
+/// Details are read up to this depth.
+const DETAIL_DEPTH_MAX: usize = 16;
 /// No path of a shape is nested deeper, and none is printed longer.
 const PATH_PARTS_MAX: usize = 64;
 
@@ -43,6 +47,27 @@ pub struct ValidationResult {
     pub component: Term,
     /// `sh:Violation`, unless the shape has another severity.
     pub severity: Term,
+    /// Its `sh:detail`: the first reasons why the value does not conform to a nested shape.
+    pub details: Vec<ValidationResult>,
+}
+
+impl ValidationResult {
+    /// Whether its severity is `sh:Warning` or `sh:Info`.
+    pub fn is_warning(&self) -> bool {
+        is_warning(&self.severity)
+    }
+
+    /// Itself, and then each of its details with theirs. The number is the depth, which begins with 0.
+    pub fn with_details(&self) -> Vec<(usize, &ValidationResult)> {
+        let details = self.details.iter().flat_map(ValidationResult::with_details);
+        [(0, self)].into_iter().chain(details.map(|(depth, detail)| (depth + 1, detail))).collect()
+    }
+}
+
+/// Whether a severity is `sh:Warning` or `sh:Info`.
+#[doc(hidden)]
+pub fn is_warning(severity: &Term) -> bool {
+    matches!(severity, Term::Iri(iri) if matches!(iri.strip_prefix(SH), Some("Warning" | "Info")))
 }
 
 /// The first object of each subject, by the local name of the predicate.
@@ -57,28 +82,38 @@ impl ValidationReport {
     /// Its results.
     pub fn results(&self) -> Vec<ValidationResult> {
         let objects = Objects::from_iter(self.triples.iter().rev().map(|[s, p, o]| ((s, local_name(p)), o)));
-        let result = |node| {
-            let get = |name| objects.get(&(node, name)).copied();
-            let path = |path: &Term| match path {
-                Term::Iri(_) => path.clone(),
-                _ => Term::string(path_text(&objects, path, "/", PATH_PARTS_MAX)),
-            };
-            Some(ValidationResult {
-                focus: get("focusNode")?.clone(),
-                path: get("resultPath").map(path),
-                value: get("value").cloned(),
-                message: get("resultMessage").map(text).unwrap_or_default().into(),
-                shape: get("sourceShape")?.clone(),
-                component: get("sourceConstraintComponent")?.clone(),
-                severity: get("resultSeverity")?.clone(),
-            })
-        };
-        self.triples
-            .iter()
-            .filter(|[_, predicate, _]| local_name(predicate) == "result")
-            .filter_map(|[.., node]| result(node))
-            .collect()
+        let with = |name| self.triples.iter().filter(move |[_, predicate, _]| local_name(predicate) == name);
+        let mut details = Details::new();
+        with("detail").for_each(|[node, _, detail]| details.entry(node).or_default().push(detail));
+        with("result").filter_map(|[.., node]| result(&objects, &mut details, node, 0)).collect()
     }
+}
+
+/// The details of each result that has not been read yet.
+type Details<'r> = BTreeMap<&'r Term, Vec<&'r Term>>;
+
+fn result<'r>(
+    objects: &Objects<'r>,
+    details: &mut Details<'r>,
+    node: &'r Term,
+    depth: usize,
+) -> Option<ValidationResult> {
+    let get = |name| objects.get(&(node, name)).copied();
+    let path = |path: &Term| match path {
+        Term::Iri(_) => path.clone(),
+        _ => Term::string(path_text(objects, path, "/", PATH_PARTS_MAX)),
+    };
+    let own = details.remove(node).filter(|_| depth < DETAIL_DEPTH_MAX).unwrap_or_default();
+    Some(ValidationResult {
+        focus: get("focusNode")?.clone(),
+        path: get("resultPath").map(path),
+        value: get("value").cloned(),
+        message: get("resultMessage").map(text).unwrap_or_default().into(),
+        shape: get("sourceShape")?.clone(),
+        component: get("sourceConstraintComponent")?.clone(),
+        severity: get("resultSeverity")?.clone(),
+        details: own.into_iter().filter_map(|detail| result(objects, details, detail, depth + 1)).collect(),
+    })
 }
 
 fn path_text(objects: &Objects<'_>, path: &Term, separator: &str, room: usize) -> String {
@@ -161,11 +196,19 @@ impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the data would not conform to the SHACL shapes, so this transaction has changed nothing")?;
         let results = self.report.results();
-        for ValidationResult { focus, path, value, message, .. } in results.iter().take(RESULTS_SHOWN) {
+        let lines =
+            results.iter().take(RESULTS_SHOWN).flat_map(|own| own.with_details().into_iter().take(LINES_OF_RESULT_MAX));
+        for (depth, ValidationResult { focus, path, value, message, .. }) in lines {
             let terms = Vec::from_iter(
                 [focus].into_iter().chain(path).chain(value.iter().filter(|value| *value != focus)).map(shown),
             );
-            write!(f, "\n  {}: {:.200}", terms.join(" "), message.replace(char::is_control, " "))?;
+            write!(
+                f,
+                "\n{}{}: {:.200}",
+                "  ".repeat(1 + depth),
+                terms.join(" "),
+                message.replace(char::is_control, " ")
+            )?;
         }
         match results.len() {
             0 => f.write_str("\n  the results are about nodes that it does not name, and are withheld"),

@@ -127,6 +127,7 @@ mod tests {
         ApiIndexes     - - -  r w a
         LogAppendMarked L - A  - - a
         ViewLastWrite  - - A  - - a
+        ViewLastFactWrite - - A - - a
         NodeConfig     - - A  r w a
         ApiEvaluate    - - -  r w a
         ApiPlan        - - -  r w a

@@ -169,6 +169,7 @@ kinds! {
     ViewPartial      = 174, 4, View,                    [Api],            Some(Admin);
     ViewCut          = 175, 4, View,                    [View],           Some(Admin);
     ViewPackedCheckpoint = 176, 4, View,                [View],           Some(Admin);
+    ViewLastFactWrite = 177, 4, View,                   [Api],            Some(Admin);
 
     // No node is a client: the key of a node must not read or write data.
     ApiHealth        =  29, 3, Api(Admission::Status),  [],               Some(Reader);

@@ -248,6 +248,16 @@ options! {
         2 required is_select: bool,
         /// Unless this is empty, it has all ranges of the view, and the fragment is for all of them instead of its one range.
         3 required ranges: Vec<Range>,
+        /// The user whose share of the view's memory and disk it takes.
+        4 ignorable tenant: Option<Name>,
+    }
+}
+
+impl PartialOptions {
+    /// Whether a view that knows none of these options returns the same rows.
+    #[doc(hidden)]
+    pub fn are_ignorable(&self) -> bool {
+        *self == PartialOptions { tenant: self.tenant.clone(), ..PartialOptions::default() }
     }
 }
 

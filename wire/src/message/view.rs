@@ -204,6 +204,13 @@ pub struct LastWrite {
 
 call!(ViewLastWrite -> LastWrite);
 
+/// As [`ViewLastWrite`], but the clear of a graph counts as no write.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewLastFactWrite(pub ViewLastWrite);
+
+call!(ViewLastFactWrite -> LastWrite);
+
 /// Returns how many facts match each pattern, from maintained counters where possible. The query planner uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewCount {

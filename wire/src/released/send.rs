@@ -19,9 +19,8 @@ use crate::message::options::{
 use crate::message::ownership::{ApiBackupDetails, DetailedBackups, LogBackupDetails, LogBackupUpdate};
 use crate::message::query::{ApiExplain, ViewPiece, ViewQuery, ViewTraverse};
 use crate::message::request::{
-    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, PartialOptions, QueryBody, QueryOptions,
-    TermsOptions, TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions,
-    ViewEvaluate,
+    ApiEvaluate, ApiModify, ApiPlan, FragmentReply, FragmentRequest, QueryBody, QueryOptions, TermsOptions,
+    TermsRequest, TransactOptions, TransactRequest, TraverseOptions, TraverseRequest, UpdateOptions, ViewEvaluate,
 };
 use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
 use crate::message::support::Support;
@@ -154,7 +153,7 @@ fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvalua
 
 fn fragment(request: FragmentRequest) -> Option<Translated> {
     let FragmentRequest { at, range, fragment, query, memory_bytes, wanted, options } = request;
-    if options != PartialOptions::default() {
+    if !options.are_ignorable() {
         return None;
     }
     let piece = ViewPieceOf { piece: ViewPiece { at, range, piece: fragment }, query, memory_bytes };

@@ -69,7 +69,7 @@ pub fn add(samples: &mut Samples) {
 
     let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
     let ViewPieceOf { piece, query, memory_bytes } = piece;
-    let options = PartialOptions { centre: Some("v3".into()), is_select: true, ranges: Vec::new() };
+    let options = PartialOptions { centre: Some("v3".into()), is_select: true, ranges: Vec::new(), tenant: None };
     let wanted = Default::default();
     let mut fragment =
         FragmentRequest { at, range: piece.range, fragment: piece.piece, query, memory_bytes, wanted, options };

@@ -275,6 +275,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("two", VerdictsChunk { verdicts });
             names::<ViewVerdicts>(kind)
         }
+        Kind::ViewLastFactWrite => {
+            samples.add("one", ViewLastFactWrite(ViewLastWrite { at: version(), paths: vec![7, 1 << 60] }));
+            names::<ViewLastFactWrite>(kind)
+        }
         Kind::ViewLastWrite => {
             samples.add("one", ViewLastWrite { at: version(), paths: vec![7, 1 << 60] });
             samples.add("one", LastWrite { log: place().log, index: LogIndex(7), judged: LogIndex(300) });

@@ -10,6 +10,7 @@ mod tenants;
 mod tests;
 
 pub use limit::Limit;
+pub(crate) use tenants::{Turn, Turns};
 
 use crate::version::resolve::reason_by;
 use beam_wire::env::Env;

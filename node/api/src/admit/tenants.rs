@@ -1,6 +1,7 @@
 //! Keeps one tenant, such as a token of a gateway, from taking all slots of an api node.
 
 use beam_wire::Name;
+use futures::future::OptionFuture;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -34,5 +35,45 @@ impl Tenants {
             all.insert(tenant.clone(), Arc::downgrade(&slots));
             slots
         })
+    }
+}
+
+/// Work of which only so much runs at once, and of which a tenant gets only its share. Callers wait in their order.
+pub(crate) struct Turns {
+    tenants: Tenants,
+    all: Arc<Semaphore>,
+}
+
+/// Keeps one of some [`Turns`] while it exists.
+pub(crate) struct Turn {
+    _of_all: OwnedSemaphorePermit,
+    _of_tenant: Option<OwnedSemaphorePermit>,
+}
+
+impl Turns {
+    pub fn new(count: usize) -> Turns {
+        Turns { tenants: Tenants::new(count), all: Arc::new(Semaphore::new(count)) }
+    }
+
+    pub async fn enter(&self, tenant: Option<&Name>) -> Turn {
+        let _of_tenant = OptionFuture::from(tenant.map(|tenant| self.tenants.enter(tenant))).await;
+        Turn { _of_all: self.all.clone().acquire_owned().await.expect("the semaphore is never closed"), _of_tenant }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::FutureExt;
+
+    #[test]
+    fn a_tenant_leaves_turns_to_the_others() {
+        let turns = Turns::new(8);
+        let take_all = |tenant: &str| {
+            let tenant = Name::new(tenant).unwrap();
+            Vec::from_iter(std::iter::from_fn(|| turns.enter(Some(&tenant)).now_or_never()))
+        };
+        let taken = ["greedy", "other"].map(take_all);
+        assert_eq!(taken.map(|own| own.len()), [6, 2]);
     }
 }

@@ -31,7 +31,7 @@ pub(super) struct Undone {
 impl Undone {
     pub async fn of(past: &Past, revert: &Revert, sender: &Sender, deadline: Instant) -> Result<Undone, CallError> {
         let mut span = past.span(revert.after, revert.until, &revert.subset, deadline).await?;
-        let includes_system = sender.is_admin && revert.subset.reverts_settings(sender.writer.user.as_ref());
+        let includes_system = sender.is_user_admin;
         let mut spared = HashSet::from_iter((0..=u8::MAX).map(|shelf| TermId::of(&Receipt::predicate(shelf))));
 
         match (span.graphs, includes_system) {

@@ -144,13 +144,15 @@ impl Queries {
             exposure.set_evaluating(true);
             let Asked { body, position, mut options, wanted } = asked;
             let reads = options.in_transaction;
-            let mut limits = self.sources.limits_of(&options.scope, exposure, deadline)?;
+            let mut limits = self.sources.limits_of(&options.scope, options.tenant.as_ref(), exposure, deadline)?;
             let parsed = if is_whole { None } else { Some(Task::prepare(&body, &options, &limits, &self.env).await?) };
 
             // The version comes first: calls that wait for the log hold no slot.
             exposure.set_evaluating(false);
             if parsed.as_ref().is_some_and(Task::calls_out) {
-                limits.web = Some(Box::pin(self.sources.outside.enter(options.federates, deadline)).await?);
+                limits.web = Some(
+                    Box::pin(self.sources.outside.enter(options.federates, options.tenant.as_ref(), deadline)).await?,
+                );
             }
             let at = match reads {
                 true => self.versions.resolve_snapshot(position, deadline).await?,

@@ -86,6 +86,7 @@ impl Updates {
         let deadline = origin.deadline;
         let exposure = &*self.requests.expose(origin, update_text(request)).await?;
         sender.is_admin &= !request.options.protects_settings;
+        sender.is_user_admin = sender.is_admin;
         let asked = Asked { request, sender: &sender, has_crossed_epochs: false, web: None, exposure, deadline };
 
         let work = self.requests.work(exposure);
@@ -107,7 +108,7 @@ impl Updates {
         let UpdateOptions { base_iri, scope, counted, condition, .. } = &request.options;
         exposure.set_evaluating(true);
         let text = Text { sparql: &request.sparql, base: base_iri.as_deref(), dataset: scope.dataset.as_ref() };
-        let limits = self.sources.limits_of(scope, exposure, deadline)?;
+        let limits = self.sources.limits_of(scope, request.options.tenant.as_ref(), exposure, deadline)?;
         let parsed_by = end_of_step(&self.env, deadline);
         let limits = Limits { deadline: Some(parsed_by), ..limits };
         let update = before_writing(&self.env, parsed_by, text.update(&limits, &self.env).err_into().boxed()).await?;
@@ -116,7 +117,14 @@ impl Updates {
             true => {
                 // While it is held, the update must not keep a turn from the queries that call other servers.
                 self.versions.hold_back(deadline).await?;
-                Some(Box::pin(self.sources.outside.enter(request.options.federates, deadline)).await?)
+                Some(
+                    Box::pin(self.sources.outside.enter(
+                        request.options.federates,
+                        request.options.tenant.as_ref(),
+                        deadline,
+                    ))
+                    .await?,
+                )
             }
             false => None,
         };

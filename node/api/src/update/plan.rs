@@ -128,8 +128,11 @@ impl Updates {
         let entry_facts_max = takes_bulks.then_some(self.env.sizes().get(Size::EntryFacts));
         let _admitted = self.versions.admit_for(read, options.tenant.as_ref(), deadline).await?;
         exposure.set_evaluating(true);
-        let mut limits =
-            Limits { entry_facts_max, web: asked.web.cloned(), ..self.sources.limits_of(scope, exposure, deadline)? };
+        let mut limits = Limits {
+            entry_facts_max,
+            web: asked.web.cloned(),
+            ..self.sources.limits_of(scope, options.tenant.as_ref(), exposure, deadline)?
+        };
         let planned_by = end_of_step(&self.env, deadline);
         limits.deadline = Some(planned_by);
         if !sender.is_admin {

@@ -2,15 +2,17 @@
 
 use super::append::{AwaitVerdict, DependsOn, Outgoing};
 use super::decide::{Attempts, Sent};
-use super::shapes::Known;
+use super::shapes::{Known, linked_shapes_denied};
 use super::validate::Validation;
 use super::{Order, PlannedWrite, Writes};
+use crate::admit::Turn;
 use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
+use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Receipt;
+use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, LogIndex, Term, TransactionId, Version};
 use bytes::Bytes;
 use std::time::Duration;
-use tokio::sync::MutexGuard;
 
 /// How a step of the retry loop has ended.
 pub(super) enum Ended {
@@ -41,19 +43,25 @@ pub(super) struct Underway<'a> {
     /// False once the clears have proved too large or too slow to be expanded.
     can_expand: bool,
     validation: Validation,
-    turn: Option<MutexGuard<'a, ()>>,
+    turn: Option<Turn>,
 }
 
 impl<'a> Underway<'a> {
-    pub async fn begin(writes: &'a Writes, write: PlannedWrite, order: Order<'a>) -> Result<Underway<'a>, CallError> {
+    pub async fn begin(
+        writes: &'a Writes,
+        mut write: PlannedWrite,
+        order: Order<'a>,
+    ) -> Result<Underway<'a>, CallError> {
         if write.is_bulk() {
             writes.format.check_takes_bulks().await?;
         }
         let (known, has_stamps) = writes.shapes_for(&write, order.deadline).await?;
+        // One of the settings says whether warnings pass.
+        write.changes_shapes |= has_stamps && write.clears.contains(&GraphPattern::Named(RESERVED.settings));
         writes.yield_to_large(order.deadline).await;
 
         let last_entry = Version { epoch: write.epoch, index: LogIndex(0) };
-        let validation = Validation::default();
+        let validation = Validation::new(order.sender.writer.user.clone());
         Ok(Underway {
             writes,
             order,
@@ -89,11 +97,12 @@ impl<'a> Underway<'a> {
         let writes = self.writes;
         let deadline = self.order.deadline;
         let mut draft = self.write.draft(self.version_to_read(attempts).await?)?;
+        let tenant = self.order.sender.writer.user.as_ref();
         let mut is_wide = false;
 
         let is_expanded = self.can_expand
             && attempts.expands_clears()
-            && Box::pin(writes.expand_clears(&mut draft, self.needs_validation(), deadline)).await?;
+            && Box::pin(writes.expand_clears(&mut draft, self.needs_validation(), tenant, deadline)).await?;
         self.can_expand = is_expanded;
 
         if self.needs_validation() {
@@ -101,9 +110,15 @@ impl<'a> Underway<'a> {
                 Ok(changes) => changes,
                 Err(error) => return refused(error),
             };
+            if self.known.has_graph_changed_by(&changes) {
+                if !self.order.sender.is_user_admin {
+                    return refused(linked_shapes_denied());
+                }
+                self.write.changes_shapes = true;
+            }
             is_wide = draft.is_large() || self.write.changes_shapes;
             if is_wide && self.turn.is_none() {
-                self.turn = Some(writes.shapes.turn.lock().await);
+                self.turn = Some(writes.shapes.turns.enter(tenant).await);
                 if !is_expanded {
                     draft.at = self.version_to_read(attempts).await?;
                 }

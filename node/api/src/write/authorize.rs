@@ -6,7 +6,9 @@ use beam_wire::command::{Bulk, Command, FactRef, Part, Transact};
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::quic::{Lane, NodeAddress};
-use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
+use beam_wire::settings::{
+    ALLOW_WARNINGS, DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH, WARNINGS_PASS,
+};
 use beam_wire::{CallError, Code, Fact, Role, Term, TermId};
 use futures::future::join_all;
 use std::time::Duration;
@@ -39,9 +41,10 @@ impl SettingsWrite {
     }
 
     pub(crate) fn of_part(part: &Part) -> Result<SettingsWrite, CallError> {
-        // The node that commits its transaction would not know that the shapes change.
+        // The node that commits its transaction would not know that the shapes change, because it reads only pieces back.
         if writes_shapes(&part.terms, &part.known, [&part.deletes, &part.inserts]) {
-            let message = "the shapes of a transaction must fit into 1 MB, about 30,000 facts: load fewer at a time, or use a SPARQL update. Nothing was changed";
+            let message =
+                "shapes above 1 MB need a newer client: upgrade it, or use a SPARQL update. Nothing was changed";
             return Err(CallError::never(Code::TooLarge, message));
         }
         SettingsWrite::of(&part.terms, &part.known, [&part.deletes, &part.inserts])
@@ -86,6 +89,11 @@ impl SettingsWrite {
                 format!("<{DEFAULT_GRAPH}> is no named graph: give these facts no graph. Nothing was changed");
             return Err(CallError::never(Code::Invalid, message));
         }
+        for graph in inserts.chunk_by(|a, b| a.graph == b.graph).filter_map(|same| same[0].graph) {
+            if let Some(Term::Iri(name)) = terms.get(graph as usize) {
+                beam_engine::check_graph(name)?;
+            }
+        }
         let Some(settings) = position(SETTINGS_GRAPH, RESERVED.settings) else { return Ok(SettingsWrite::None) };
         let is_setting = |fact: &&FactRef| {
             fact.graph == Some(settings) && !terms.get(fact.predicate as usize).is_some_and(Receipt::has_predicate)
@@ -103,10 +111,14 @@ fn position(terms: &[Term], known: &[TermId], name: &str, id: TermId) -> Option<
     with_text.or_else(|| Some(terms.len() + known.iter().position(|own| *own == id)?)).map(|i| i as u32)
 }
 
-/// Whether some facts are in the graph of the shapes.
+/// Whether some facts are in the graph of the shapes, or say whether warnings pass.
 pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]; 2]) -> bool {
     let graph = position(terms, known, SHAPES_GRAPH, RESERVED.shapes);
-    graph.is_some() && facts.into_iter().flatten().any(|fact| fact.graph == graph)
+    let setting = position(terms, known, ALLOW_WARNINGS, WARNINGS_PASS.predicate)
+        .and_then(|predicate| Some((predicate, Some(position(terms, known, SETTINGS_GRAPH, RESERVED.settings)?))));
+    let facts = || facts.into_iter().flatten();
+    (graph.is_some() && facts().any(|fact| fact.graph == graph))
+        || setting.is_some_and(|setting| facts().any(|fact| (fact.predicate, fact.graph) == setting))
 }
 
 impl Writes {
@@ -152,21 +164,21 @@ impl Writes {
         self.env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out).map(drop)
     }
 
-    /// What the parts of a transaction write that were too large for one entry. Their pieces could not be checked one by one, so they
+    /// Notes what those parts of a transaction write that came in pieces. These could not be checked one by one, so they
     /// are read from the log now.
-    pub(crate) async fn write_of_pieces(
-        &self,
-        planned: &PlannedWrite,
-        deadline: Instant,
-    ) -> Result<SettingsWrite, CallError> {
+    pub(crate) async fn note_pieces(&self, planned: &mut PlannedWrite, deadline: Instant) -> Result<(), CallError> {
         let reading = async {
-            let mut write = SettingsWrite::None;
             for entries in planned.parts.iter().filter(|entries| entries.len() > 1) {
                 if let Some((part, _)) = self.read_part(planned.epoch, entries).await? {
-                    write = write.max(SettingsWrite::of_part(&part)?);
+                    let facts = [&part.deletes[..], &part.inserts];
+                    planned.settings = planned.settings.max(SettingsWrite::of(&part.terms, &part.known, facts)?);
+                    if writes_shapes(&part.terms, &part.known, facts) {
+                        planned.settings = planned.settings.max(SettingsWrite::Shapes);
+                        planned.changes_shapes = true;
+                    }
                 }
             }
-            Ok(write)
+            Ok(())
         };
         let timed_out = |_| Err(CallError::later(Code::Deadline, 500, "the parts were not read before the deadline"));
         self.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out)

@@ -13,7 +13,7 @@ use beam_wire::command::FactRef;
 use beam_wire::command::{AccessPath, Bulk};
 use beam_wire::env::Size;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::{CallError, Code, Fact, Term, TermId};
+use beam_wire::{CallError, Code, Fact, Name, Term, TermId};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -32,6 +32,7 @@ impl Writes {
         &self,
         draft: &mut Draft,
         is_validated: bool,
+        tenant: Option<&Name>,
         deadline: Instant,
     ) -> Result<bool, CallError> {
         let Some(graphs) = single_graphs(&draft.command.clears) else { return Ok(false) };
@@ -41,7 +42,7 @@ impl Writes {
 
         let half = deadline.saturating_duration_since(self.env.now()) / 2;
         let until = self.env.now() + if is_validated { half } else { half.min(EXPANDED_WITHIN) };
-        match self.env.timeout_at(until, self.difference(draft, &graphs, facts_max, until)).await {
+        match self.env.timeout_at(until, self.difference(draft, &graphs, facts_max, tenant, until)).await {
             Ok(Ok(Some(command))) => {
                 draft.command = command;
                 draft.reads.extend(graphs.into_iter().map(|graph| AccessPath::Graph(graph).hash()));
@@ -62,10 +63,11 @@ impl Writes {
         draft: &Draft,
         graphs: &BTreeSet<TermId>,
         facts_max: usize,
+        tenant: Option<&Name>,
         deadline: Instant,
     ) -> Result<Option<Bulk>, CallError> {
         let Bulk { transact, clears, parts } = &draft.command;
-        let _admitted = self.versions.admit_for(draft.at, None, deadline).await?;
+        let _admitted = self.versions.admit_for(draft.at, tenant, deadline).await?;
         let found = self.sources.at(draft.at, deadline).lookup(whole_graphs(clears), facts_max).await?;
         if found.facts.is_empty() {
             return Ok(Some(Bulk { clears: Vec::new(), ..draft.command.clone() }));

@@ -76,21 +76,26 @@ impl Writes {
             appender: log.appender(),
             log,
             searches: committed::limit(),
-            shapes: ShapesInForce::default(),
+            shapes: ShapesInForce::new(),
         }
     }
 }
 
 /// The client that sends a write.
+#[derive(Clone)]
 pub(crate) struct Sender {
     pub writer: Writer,
     pub is_admin: bool,
+    /// Whether the request shows that its user is an admin, too. A gateway guards the reserved graphs for its tokens, but
+    /// cannot know which other graphs hold shapes.
+    pub is_user_admin: bool,
 }
 
 impl Sender {
     /// `user` is the one for whom the client says it writes.
     pub fn new(client: &Identity, user: Option<Name>) -> Sender {
         let is_admin = client.client_role() == Some(ClientRole::Admin);
-        Sender { writer: Writer { client: client.name().clone(), user }, is_admin }
+        let is_user_admin = is_admin && user.is_none();
+        Sender { writer: Writer { client: client.name().clone(), user }, is_admin, is_user_admin }
     }
 }

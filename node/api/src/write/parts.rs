@@ -10,7 +10,7 @@ use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBui
 use beam_wire::env::Size;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::log::{BODY_BYTES_MAX, Entry};
-use beam_wire::settings::RESERVED;
+use beam_wire::settings::{RESERVED, governs_validation};
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Term, TermId, TransactionId, Version};
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
@@ -89,7 +89,7 @@ impl<'a> Parts<'a> {
         if RESERVED.is_system(&fact.graph) {
             let write = if change == Change::Insert { SettingsWrite::of_insert(fact) } else { SettingsWrite::Deletes };
             collected.settings = collected.settings.max(write);
-            collected.changes_shapes |= fact.graph == RESERVED.shapes;
+            collected.changes_shapes |= governs_validation(fact);
         }
 
         self.builder.add(change == Change::Insert, fact, term);

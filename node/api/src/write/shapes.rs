@@ -8,7 +8,8 @@
 
 use super::verdict::wrong_epoch;
 use super::{PlannedWrite, Writes};
-use beam_engine::{Affected, Limits, QueryError, Shapes, Write};
+use crate::admit::Turns;
+use beam_engine::{Affected, Limits, QueryError, ScopedShapes, Write};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Position, Version};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -19,11 +20,10 @@ use tokio::time::Instant;
 const YIELD_FOR: Duration = Duration::from_millis(1500);
 
 /// What an api node knows of the shapes.
-#[derive(Default)]
 pub(crate) struct ShapesInForce {
     state: Mutex<State>,
     /// Writes of many facts would mostly conflict with one another, so they take turns.
-    pub(super) turn: tokio::sync::Mutex<()>,
+    pub(super) turns: Turns,
 }
 
 #[derive(Default)]
@@ -43,16 +43,35 @@ pub(super) struct Known {
     pub through: LogIndex,
     pub facts: Arc<[Fact]>,
     /// An earlier release may have stored ill-formed ones.
-    pub shapes: Result<Arc<Shapes>, QueryError>,
+    pub shapes: Result<Arc<ScopedShapes>, QueryError>,
 }
 
 impl Known {
     pub(super) fn allows_all(&self) -> bool {
         self.shapes.as_ref().is_ok_and(|shapes| shapes.is_empty())
     }
+
+    pub(super) fn has_facts_of(&self, other: &Known) -> bool {
+        Arc::ptr_eq(&self.facts, &other.facts) || self.facts == other.facts
+    }
+
+    /// Whether a write changes a graph that `sh:shapesGraph` names.
+    pub(super) fn has_graph_changed_by(&self, write: &Write) -> bool {
+        self.shapes.as_ref().is_ok_and(|shapes| write.changes_linked_shapes(shapes))
+    }
+}
+
+pub(super) fn linked_shapes_denied() -> CallError {
+    let message = "permission denied: this changes a graph that sh:shapesGraph names. Only an admin may, with `beam load` or \
+                   a SPARQL update. Nothing was changed";
+    CallError::never(Code::Denied, message)
 }
 
 impl ShapesInForce {
+    pub(super) fn new() -> ShapesInForce {
+        ShapesInForce { state: Mutex::default(), turns: Turns::new(1) }
+    }
+
     /// Forgets all if another database has replaced the one that this node knew, since that has the same versions again.
     fn follow(&self, log: LogIdentity) {
         let mut state = self.state();
@@ -121,7 +140,11 @@ impl Writes {
     pub(crate) async fn check_conforms(&self, write: &Write, at: Version, deadline: Instant) -> Result<(), CallError> {
         let _admitted = self.versions.admit_for(at, None, deadline).await?;
         let shapes = self.shapes_after(write, at, deadline).await?.shapes?;
-        let affected = if write.has_shape_facts() { Affected::All } else { write.affected() };
+        let affected = if write.has_shape_facts() || write.changes_linked_shapes(&shapes) {
+            Affected::All
+        } else {
+            write.affected()
+        };
         let source = &self.sources.at(at, deadline);
         write.validate(&shapes, &affected, source, self.limits(deadline), &self.env).await?;
         Ok(())

@@ -11,13 +11,14 @@ use beam_wire::command::{AccessPath, Bulk};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::view::{GraphChoice, Span};
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, Code, LogIndex, Range, Version};
+use beam_wire::{CallError, Code, LogIndex, Name, Range, Version};
 use futures::TryStreamExt;
 use tokio::time::Instant;
 
 /// What the validations of one plan remember.
-#[derive(Default)]
 pub(super) struct Validation {
+    /// The user whose share of the node they take.
+    tenant: Option<Name>,
     /// All changes of the write as it was planned.
     changes: Option<Box<Write>>,
     /// The version and the shapes with which the write has last conformed.
@@ -27,6 +28,10 @@ pub(super) struct Validation {
 }
 
 impl Validation {
+    pub fn new(tenant: Option<Name>) -> Validation {
+        Validation { tenant, changes: None, conformed: None, reads_everything: false }
+    }
+
     /// All changes of a draft.
     pub async fn changes(
         &mut self,
@@ -58,13 +63,13 @@ impl Validation {
         let is_as_planned = draft.command.clears == write.clears;
         let changes = if is_as_planned { &*self.changes.insert(changes) } else { &changes };
 
-        let _admitted = writes.versions.admit_for(at, None, deadline).await?;
+        let _admitted = writes.versions.admit_for(at, self.tenant.as_ref(), deadline).await?;
         let after = match write.changes_shapes || changes.has_shape_facts() {
             true => writes.shapes_after(changes, at, deadline).await?,
             false => Known { at, ..known.clone() },
         };
         // A client could name the parts in which an earlier attempt has kept the shapes of that time.
-        if !write.changes_shapes && after.facts != known.facts {
+        if !write.changes_shapes && !after.has_facts_of(known) {
             return Err(QueryError::writes_shapes().into());
         }
         let shapes = after.shapes.clone()?;
@@ -73,7 +78,7 @@ impl Validation {
         let earlier = self
             .conformed
             .as_ref()
-            .filter(|earlier| self.reads_everything && earlier.facts == after.facts && !shapes.is_empty());
+            .filter(|earlier| self.reads_everything && earlier.has_facts_of(&after) && !shapes.is_empty());
         let affected = match earlier {
             Some(earlier) => writes.changes_between(earlier.at.index, at, deadline).await?,
             None if write.changes_shapes => Affected::All,

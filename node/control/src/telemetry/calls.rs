@@ -37,6 +37,7 @@ fn name(kind: Kind) -> Option<&'static str> {
         | Kind::ViewPartial
         | Kind::ViewSample
         | Kind::ViewLastWrite
+        | Kind::ViewLastFactWrite
         | Kind::ViewSearch
         | Kind::ViewScan
         | Kind::ViewDifference

@@ -5,12 +5,12 @@ use super::block::Block;
 use super::patterns::vars_of;
 use crate::Result;
 use crate::bits::Bits;
-use crate::inference::{AnyOf, Classify, End, Expander, Goal, Implies, Schema};
-use crate::plan::Action;
-use beam_sparql::algebra::{Expression, Name, Path, TermPattern, TriplePattern};
+use crate::inference::{AnyOf, Derived, Goal, Schema, Tier, Unfolded, Unfolder};
+use crate::plan::{Action, Triple};
+use beam_sparql::algebra::{Expression, Name, TermPattern, TriplePattern};
 use beam_wire::settings::RESERVED;
 use oxrdf::Variable;
-use oxrdf::vocab::{rdf, rdfs};
+use oxrdf::vocab::rdf;
 use std::fmt;
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ const NEIGHBOURS_MAX: usize = 32;
 
 impl<'a> Compiler<'a> {
     /// None where only stated facts count.
-    fn schema(&self) -> Result<Option<&'a Arc<Schema>>> {
+    pub(super) fn schema(&self) -> Result<Option<&'a Arc<Schema>>> {
         let Some(schema) = &self.cx.schema else { return Ok(None) };
         let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;
         Ok(name.is_none_or(|name| !RESERVED.is_system(&name)).then_some(schema))
@@ -36,9 +36,10 @@ impl<'a> Compiler<'a> {
                 nodes.push(node);
                 continue;
             }
-            match Expander::new(schema, self.meter, self.number()).triple(triple)? {
-                Some(goals) => self.add_inferred(block, triple, &goals)?,
-                None => self.add_stated(block, triple)?,
+            match Unfolder::new(schema, self.meter, self.number()).triple(triple)? {
+                Unfolded::Goals(goals) => self.add_unfolded(block, triple, &goals)?,
+                Unfolded::Derived => self.add_derived(block, triple)?,
+                Unfolded::Stated => self.add_stated(block, triple)?,
             }
         }
         for node in nodes {
@@ -61,7 +62,7 @@ impl<'a> Compiler<'a> {
         let Some(schema) = &self.cx.schema else { return Ok(true) };
         for triple in triples {
             let reserved = self.meter.reserved();
-            let is_inferred = Expander::new(schema, self.meter, 0).triple(triple)?.is_some();
+            let is_inferred = !matches!(Unfolder::new(schema, self.meter, 0).triple(triple)?, Unfolded::Stated);
             self.meter.set_reserved(reserved);
             if is_inferred || member_anyway(schema, triple, triples).is_some() {
                 return Ok(false);
@@ -70,18 +71,22 @@ impl<'a> Compiler<'a> {
         Ok(true)
     }
 
-    pub(super) fn inferred_path(&mut self, ends: [&TermPattern; 2], path: &Path) -> Result<Block> {
-        let expanded = self.schema()?.map(|schema| Expander::new(schema, self.meter, 0).path(path)).transpose()?;
-        self.path(ends, expanded.as_ref().unwrap_or(path))
+    fn add_derived(&mut self, block: &mut Block, pattern: &TriplePattern) -> Result<()> {
+        self.add_triple(block, pattern, |this, stated| Ok(Action::Provider(this.derived(stated, Tier::Answer)?)))
     }
 
-    fn add_inferred(&mut self, block: &mut Block, triple: &TriplePattern, goals: &[Goal]) -> Result<()> {
-        if matches!(triple.predicate, Name::Variable(_)) {
-            // They may be inferred although no fact has their texts.
-            [rdf::TYPE, rdfs::SUB_CLASS_OF, rdfs::SUB_PROPERTY_OF]
-                .into_iter()
-                .try_for_each(|iri| self.id(iri).map(drop))?;
+    pub(super) fn derived(&mut self, stated: Triple, tier: Tier) -> Result<Box<Derived>> {
+        let schema = self.cx.schema.as_ref().expect("only a schema derives facts");
+        if stated.slots[1].var().is_some() {
+            for predicate in schema.built_in_predicates() {
+                self.id(predicate.clone())?;
+            }
         }
+        self.meter.take(size_of::<Derived>())?;
+        Ok(Box::new(Derived::new(schema.clone(), stated, self.any_triple()?, tier)))
+    }
+
+    fn add_unfolded(&mut self, block: &mut Block, triple: &TriplePattern, goals: &[Goal]) -> Result<()> {
         let terms = [triple.subject.clone(), triple.predicate.clone().into(), triple.object.clone()];
         let subject = if let TermPattern::Variable(subject) = &triple.subject { Some(self.var(subject)) } else { None };
         let any = AnyOf { subject, ..self.alternatives(&terms, goals)? };
@@ -115,36 +120,16 @@ impl<'a> Compiler<'a> {
         let schema = self.cx.schema.as_ref().expect("goals come from a schema");
         match goal {
             Goal::Stated(triple) => self.add_stated(block, triple)?,
-            Goal::Path(ends, path) => block.append(self.path(ends.each_ref(), path)?),
+            Goal::Path(ends, path) => block.append(self.path(ends.each_ref(), path, None)?),
             Goal::All(goals) => goals.iter().try_for_each(|goal| self.add_goal(block, goal))?,
             // The union around it drops duplicates.
             Goal::Any(_, goals) if goals.len() == 1 => self.add_goal(block, &goals[0])?,
             Goal::Any(terms, goals) => self.alternatives(terms, goals).and_then(|any| self.add_any(block, any))?,
-            Goal::Classify { node, given, goals, intersections, found } => {
-                let members = self.alternatives(&[node.clone(), TermPattern::Variable(given.clone())], goals)?;
-                let (given, found) = (self.var(given), self.var(found));
-                let vars = &members.vars.with(found) - &Bits::from_iter([given]);
-                let classify =
-                    Classify { schema: schema.clone(), intersections: intersections.clone(), members, given, found };
-                self.add(block, Action::Provider(Box::new(classify)), vars);
-            }
             Goal::OneOf(variable, terms) => {
                 let values = crate::batch::Batch::of(terms.len())
                     .with(self.var(variable), self.cx.ids.number(terms.iter().copied())?);
                 let label = self.label(&format_args!("{} as", Spaced(terms.iter().map(|term| &schema.terms[term]))));
                 block.append(self.labelled_values(values, label));
-            }
-            Goal::Implies([from, to]) => {
-                let mut end = |(end, kind): &(End, _)| match end {
-                    End::Pattern(term) => self.slot(block, term).map(|slot| (slot, *kind)),
-                    End::Known(term) => self.constant(schema.terms[term].clone()).map(|slot| (slot, *kind)),
-                };
-                let ends = [end(from)?, end(to)?];
-                self.add(
-                    block,
-                    Action::Provider(Box::new(Implies { schema: schema.clone(), ends })),
-                    vars_of(&ends.map(|(slot, _)| slot)),
-                );
             }
         }
         self.settle()

@@ -5,12 +5,27 @@ use super::block::Block;
 use super::patterns::vars_of;
 use crate::Result;
 use crate::bits::Bits;
-use crate::plan::{Action, Edge, Path};
+use crate::inference::{Tier, Unfolder};
+use crate::plan::{Action, Edge, Path, Triple};
 use beam_sparql::algebra::{Expression, Name, Path as P, TermPattern, TriplePattern};
 use oxrdf::{NamedNode, Variable};
 
+/// How a part of a path reads facts.
+#[derive(Clone, Copy)]
+struct Reading {
+    inverse: bool,
+    inferred: Option<Tier>,
+}
+
+impl Reading {
+    fn at(self, tier: Tier) -> Reading {
+        Reading { inferred: self.inferred.and(Some(tier)), ..self }
+    }
+}
+
 impl Compiler<'_> {
-    pub(super) fn path(&mut self, ends: [&TermPattern; 2], expression: &P) -> Result<Block> {
+    /// Without a tier of inferred facts, the path follows only stated ones.
+    pub(super) fn path(&mut self, ends: [&TermPattern; 2], expression: &P, inferred: Option<Tier>) -> Result<Block> {
         if let P::Except(iris) = expression {
             return self.other_predicates(ends, iris);
         }
@@ -27,7 +42,7 @@ impl Compiler<'_> {
             origin: self.fresh(),
             node: self.fresh(),
         };
-        self.edges(&mut path, expression, [0, 1], false, &mut 2)?;
+        self.edges(&mut path, expression, [0, 1], Reading { inverse: false, inferred }, &mut 2)?;
         let vars = vars_of(&path.ends);
         if path.may_be_empty && path.ends.iter().all(|end| end.var().is_some()) {
             // Only a constant is connected with itself in a graph that lacks it.
@@ -37,12 +52,23 @@ impl Compiler<'_> {
         } else {
             block.reads_graph = !path.may_be_empty;
         }
+        let has_inferred_inverse =
+            inferred.is_some() && path.edges.iter().any(|edge| edge.inverse) && is_forward(expression);
         let witnesses = path.witnesses.clone();
         let graph = vars_of(self.graph.as_slice());
         self.add(&mut block, Action::Path(path), vars);
         block.steps[first..].reverse();
         block.steps[first].mentions |= &(&graph | &witnesses);
         block.steps[first].needs = graph;
+
+        if has_inferred_inverse && let [Some(subject), Some(object)] = ends.map(as_expression) {
+            // An inverse property would lead on from a literal, which is the subject of no fact.
+            let mut is_valid = Expression::call("isLITERAL", vec![subject.clone()]).negated();
+            if expression.may_be_empty() {
+                is_valid = Expression::Or(vec![is_valid, Expression::call("sameTerm", vec![subject, object])]);
+            }
+            self.filter(&mut block, &is_valid)?;
+        }
         Ok(block)
     }
 
@@ -64,46 +90,76 @@ impl Compiler<'_> {
         path: &mut Path,
         expression: &P,
         states @ [from, to]: [usize; 2],
-        inverse: bool,
+        reading: Reading,
         count: &mut usize,
     ) -> Result<()> {
         self.meter.take(2 * size_of::<Edge>())?;
-        let stay = |states| Edge { states, triple: None, inverse, except: Vec::new() };
+        let inverse = reading.inverse;
+        let stay = |states| Edge { states, triple: None, derived: None, inverse, except: Vec::new() };
         match expression {
             P::Iri(iri) => {
+                if let Some(schema) = reading.inferred.and(self.schema()?)
+                    && let Some(stated) = Unfolder::new(schema, self.meter, 0).property_as_path(iri)?
+                {
+                    return self.edges(path, &stated, states, Reading { inferred: None, ..reading }, count);
+                }
                 let triple = self.triple([path.any.slots[0], self.constant(iri.clone())?, path.any.slots[2]])?;
-                path.edges.push(Edge { triple: Some(triple), ..stay(states) });
+                path.edges.push(self.edge(triple, states, reading)?);
             }
             P::Except(iris) => {
                 let mut except = iris.iter().map(|iri| self.id(iri.clone())).collect::<Result<Vec<_>>>()?;
                 except.sort_unstable();
                 self.pay_for_graphs(&path.any.graphs)?;
-                path.edges.push(Edge { triple: Some(path.any.clone()), except, ..stay(states) });
+                path.edges.push(Edge { except, ..self.edge(path.any.clone(), states, reading)? });
             }
-            P::Reverse(inner) => self.edges(path, inner, states, !inverse, count)?,
+            P::Reverse(inner) => self.edges(path, inner, states, Reading { inverse: !inverse, ..reading }, count)?,
             P::Alternative(parts) => {
-                parts.iter().try_for_each(|part| self.edges(path, part, states, inverse, count))?
+                parts.iter().try_for_each(|part| self.edges(path, part, states, reading, count))?
             }
             P::Sequence(parts) => {
                 let mut here = from;
                 for position in 0..parts.len() {
                     let part = &parts[if inverse { parts.len() - 1 - position } else { position }];
                     let next = if position + 1 == parts.len() { to } else { new_state(count) };
-                    self.edges(path, part, [here, next], inverse, count)?;
+                    self.edges(path, part, [here, next], reading.at(Tier::Link), count)?;
                     here = next;
                 }
             }
-            P::ZeroOrOne(inner) => self.edges(path, inner, states, inverse, count)?,
+            P::ZeroOrOne(inner) => self.edges(path, inner, states, reading, count)?,
             P::OneOrMore(inner) | P::ZeroOrMore(inner) => {
                 let [first, last] = [new_state(count), new_state(count)];
                 path.edges.extend([[from, first], [last, first], [last, to]].map(stay));
-                self.edges(path, inner, [first, last], inverse, count)?;
+                self.edges(path, inner, [first, last], reading.at(Tier::Step), count)?;
             }
         }
         if matches!(expression, P::ZeroOrOne(_) | P::ZeroOrMore(_)) {
             path.edges.push(stay(states));
         }
         Ok(())
+    }
+
+    fn edge(&mut self, triple: Triple, states: [usize; 2], Reading { inverse, inferred }: Reading) -> Result<Edge> {
+        let derived = inferred.map(|tier| self.derived(triple.clone(), tier)).transpose()?;
+        Ok(Edge { states, triple: Some(triple), derived, inverse, except: Vec::new() })
+    }
+}
+
+/// Whether a path is written without `^`.
+fn is_forward(path: &P) -> bool {
+    match path {
+        P::Iri(_) | P::Except(_) => true,
+        P::Reverse(_) => false,
+        P::Sequence(parts) | P::Alternative(parts) => parts.iter().all(is_forward),
+        P::ZeroOrMore(inner) | P::OneOrMore(inner) | P::ZeroOrOne(inner) => is_forward(inner),
+    }
+}
+
+fn as_expression(term: &TermPattern) -> Option<Expression> {
+    match term {
+        TermPattern::Variable(variable) => Some(Expression::Variable(variable.clone())),
+        TermPattern::Iri(iri) => Some(Expression::Iri(iri.clone())),
+        TermPattern::Literal(literal) => Some(Expression::Literal(literal.clone())),
+        TermPattern::Blank(_) | TermPattern::Triple(_) => None,
     }
 }
 

@@ -9,6 +9,7 @@ use crate::batch::{Batch, Var};
 use crate::bits::Bits;
 use crate::dataset::{Graphs, is_alias};
 use crate::ids::{Id, UNBOUND};
+use crate::inference::Tier;
 use crate::plan::{Action, Mode, Modifier, Role, Slot, Triple};
 use crate::provider;
 use crate::rewrite::needs_each_graph;
@@ -29,7 +30,7 @@ impl Compiler<'_> {
         }
         let block = match pattern {
             Pattern::Triples(triples) => self.triples(triples),
-            Pattern::Path(way) => self.inferred_path([&way.subject, &way.object], &way.path),
+            Pattern::Path(way) => self.path([&way.subject, &way.object], &way.path, self.schema()?.map(|_| Tier::Link)),
             Pattern::Values(values) => self.table(values),
             Pattern::Sequence(elements) => {
                 elements.iter().try_fold(Block::default(), |block, element| self.element_after(block, element))
@@ -115,11 +116,22 @@ impl Compiler<'_> {
     }
 
     pub(super) fn add_stated(&mut self, block: &mut Block, pattern: &TriplePattern) -> Result<()> {
+        self.add_triple(block, pattern, |_, triple| Ok(Action::Triple(triple)))
+    }
+
+    /// Adds the step that `action` makes of a triple pattern.
+    pub(super) fn add_triple(
+        &mut self,
+        block: &mut Block,
+        pattern: &TriplePattern,
+        action: fn(&mut Self, Triple) -> Result<Action>,
+    ) -> Result<()> {
         let first = block.steps.len();
         let slots = self.slots(block, pattern)?;
         let triple = self.triple(slots)?;
         let vars = &vars_of(&slots) | &(&triple.vars() - &self.each_graph);
-        self.add(block, Action::Triple(triple), vars);
+        let action = action(self, triple)?;
+        self.add(block, action, vars);
         // A triple term can be taken apart once its fact has been found.
         block.steps[first..].reverse();
         self.settle()

@@ -1,14 +1,16 @@
-//! Compiles patterns that their caller runs again and again, with bindings of its own.
+//! Compiles patterns that their caller runs again and again, with bindings of its own. More can be added at any time.
 
 use super::Compiler;
 use super::exists::Outer;
-use crate::batch::{Var, rows_for};
+use crate::batch::{UNDECIDED, Var};
 use crate::bits::Bits;
-use crate::context::Context;
+use crate::context::Cx;
+use crate::meter::Meter;
 use crate::plan::Join;
-use crate::statistics::Statistics;
+use crate::statistics::{Estimated, Statistics};
+use crate::task::empty_query;
 use crate::{Held, Result};
-use beam_sparql::algebra::{Pattern, Query};
+use beam_sparql::algebra::Pattern;
 use foldhash::HashMap;
 use oxrdf::Variable;
 
@@ -19,31 +21,73 @@ pub struct Parameterized {
     pub given: Vec<Variable>,
 }
 
+/// The patterns of one context so far. A name has the same variable in all of them.
 pub struct Prepared {
-    /// One for each pattern.
-    pub joins: Vec<Join>,
-    /// A name has the same number in all of them.
-    pub vars: HashMap<Variable, Var>,
-    _held: Held,
+    numbering: Numbering,
+    held: Vec<Held>,
 }
 
-/// Only the dataset of the query counts. The context gets the statistics of all patterns.
-pub async fn prepare(cx: &mut Context<'_>, query: &Query, patterns: &[Parameterized]) -> Result<Prepared> {
-    let mut meter = cx.meter("the steps of its plan");
-    let compiling = meter.run(|meter| {
-        let mut compiler = Compiler::new(cx, query, meter);
+/// What a compiler has numbered.
+#[derive(Clone)]
+struct Numbering {
+    names: Vec<String>,
+    scope: HashMap<Variable, Var>,
+    triples: Vec<Estimated>,
+    operators: usize,
+}
+
+impl Prepared {
+    pub fn new() -> Prepared {
+        let names = vec![String::new(); UNDECIDED + 1];
+        let numbering = Numbering { names, scope: HashMap::default(), triples: Vec::new(), operators: 0 };
+        Prepared { numbering, held: Vec::new() }
+    }
+
+    pub fn var(&mut self, variable: &Variable) -> Var {
+        let Numbering { names, scope, .. } = &mut self.numbering;
+        *scope.entry(variable.clone()).or_insert_with(|| {
+            names.push(variable.as_str().into());
+            names.len() - 1
+        })
+    }
+
+    /// Returns the join of each pattern, or its mistake. The context gets their statistics.
+    pub async fn add(&mut self, cx: Cx<'_>, patterns: &[&Parameterized]) -> Result<Vec<Result<Join>>> {
+        let mut meter = cx.meter("the steps of its plan");
+        let (joins, numbering) = meter.run(|meter| self.numbering.clone().compile(cx, patterns, meter)).await?;
+        self.held.push(meter.into_held());
+
+        let new = &numbering.triples[self.numbering.triples.len()..];
+        if !new.is_empty() {
+            cx.statistics.append(Statistics::of(cx, new).await?);
+        }
+        self.numbering = numbering;
+        Ok(joins)
+    }
+}
+
+impl Numbering {
+    fn compile(
+        self,
+        cx: Cx<'_>,
+        patterns: &[&Parameterized],
+        meter: &Meter<'_>,
+    ) -> Result<(Vec<Result<Join>>, Numbering)> {
+        let query = &empty_query(None);
+        let Numbering { names, scope, triples, operators } = self;
+        let mut compiler = Compiler { names, scope, triples, operators, ..Compiler::new(cx, query, meter) };
+
         let mut joins = Vec::new();
         for Parameterized { pattern, given } in patterns {
             let certain = Bits::from_iter(given.iter().map(|variable| compiler.var(variable)));
-            let block = compiler.within(Outer { maybe: certain.clone(), certain }, |this| this.pattern(pattern))?;
-            joins.push(compiler.join(block));
+            match compiler.within(Outer { maybe: certain.clone(), certain }, |this| this.pattern(pattern)) {
+                Ok(block) => joins.push(Ok(compiler.join(block))),
+                Err(error) if error.is_mistake() => joins.push(Err(error)),
+                Err(error) => return Err(error),
+            }
         }
-        Ok((joins, compiler.scope, compiler.triples))
-    });
-    let (joins, vars, triples) = compiling.await?;
-    let _held = meter.into_held();
-    cx.batch_rows = rows_for(cx, joins.iter().map(|join| join.mentions.iter().count()).max().unwrap_or_default());
-    cx.reads_all = true;
-    cx.statistics = Statistics::of(cx, &triples).await?;
-    Ok(Prepared { joins, vars, _held })
+
+        let Compiler { names, scope, triples, operators, .. } = compiler;
+        Ok((joins, Numbering { names, scope, triples, operators }))
+    }
 }

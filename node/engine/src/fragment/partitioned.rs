@@ -136,7 +136,8 @@ impl Partitioned {
             counted: false,
         };
         let centre = (!self.incoming.is_empty()).then(|| name(self.centre_number));
-        let options = PartialOptions { centre, is_select: true, ..PartialOptions::default() };
+        let tenant = cx.options.limits.pool.tenant_name();
+        let options = PartialOptions { centre, tenant, is_select: true, ..PartialOptions::default() };
         Fragment { piece, wanted: Default::default(), options, centres: Centres::All }
     }
 }

@@ -244,7 +244,9 @@ impl<'a> Star<'a> {
             Slot::Var(var) => keys.columns.iter().position(|(own, _)| *own == var).map_or(Centres::All, Centres::Given),
         };
         let centre = self.centre().var().filter(|_| self.has_incoming).map(name);
-        Ok(Fragment { piece, wanted, options: PartialOptions { centre, ..PartialOptions::default() }, centres })
+        let options =
+            PartialOptions { centre, tenant: cx.options.limits.pool.tenant_name(), ..PartialOptions::default() };
+        Ok(Fragment { piece, wanted, options, centres })
     }
 }
 

@@ -159,12 +159,12 @@ impl<'a> Star<'a> {
 
 /// Whether the objects of the pattern with a number spread its facts over all partitions.
 pub fn has_many_objects(cx: Cx<'_>, pattern: usize) -> bool {
-    cx.statistics.counts[pattern].divisors[OBJECT] >= cx.few_rows()
+    cx.statistics.counts(pattern).divisors[OBJECT] >= cx.few_rows()
 }
 
 /// Whether a pattern has enough of all facts to be found by a scan of the object space.
 pub fn pays_scan_by_object(cx: Cx<'_>, pattern: usize) -> bool {
-    cx.statistics.counts[pattern].facts * SKIPPED_PER_FACT >= cx.statistics.all_facts
+    cx.statistics.counts(pattern).facts * SKIPPED_PER_FACT >= cx.statistics.all_facts
 }
 
 /// The variables that some steps read or bind.

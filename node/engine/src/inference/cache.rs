@@ -1,101 +1,251 @@
-//! Keeps a schema until something that was read for it is written. The write history of a view knows that for all partitions.
+//! Keeps a schema in the memory of the node until its ontology changes.
+//!
+//! The write history of any view shows for all partitions whether that can have happened. One query reads the new schema
+//! while the others wait, and callers with different rights share it if they see the same axioms.
 
+use super::ontology::{Ontology, OntologyGraphs};
 use super::{Schema, read};
-use crate::context::{Cx, lock};
+use crate::context::{Context, Cx, Options, lock};
 use crate::dataset::{Graphs, readable};
-use crate::{Fragments, Reads, Result};
+use crate::update::overlay::Planned;
+use crate::{Data, Limits, QueryError, Result};
 use beam_wire::Version;
 use beam_wire::message::log::LogIdentity;
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::settings::{Inference, RESERVED};
+use foldhash::HashSet;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Callers with other rights have other schemas. The newest one is kept whatever its size.
-const SCHEMAS_MAX: usize = 16;
-const BYTES_MAX: usize = 128 << 20;
+/// The sets of rights that are remembered, and the memory of their schemas besides the newest one.
+const ENTRIES_MAX: usize = 1024;
+const OLDER_BYTES_MAX: usize = 256 << 20;
+/// The memory of one schema, unless a query may take more. It holds a million axioms.
+const SCHEMA_BYTES_MAX: usize = 1536 << 20;
 /// An api node may outlive its database, and the next one has the same versions again. So it asks again after this time.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
-type Key = (Inference, Graphs);
+/// Whether the clear of any graph counts as a write of every access path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Clears {
+    /// It does, as for conflicts.
+    Count,
+    /// Only inserts and deletes of single facts count.
+    AreIgnored,
+}
 
-/// The schemas that a node has read lately, newest first. Clones share them.
+/// The schemas that a node has read lately. Clones share them.
 #[derive(Clone, Default)]
-pub struct Schemas(Arc<Mutex<VecDeque<Cached>>>);
+pub struct Schemas(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    /// The newest is first.
+    entries: Mutex<VecDeque<Entry>>,
+    turn_to_read: futures::lock::Mutex<()>,
+}
+
+#[derive(Clone, PartialEq)]
+struct Caller {
+    level: Inference,
+    readable: Graphs,
+}
 
 #[derive(Clone)]
-struct Cached {
-    key: Key,
+struct Entry {
+    caller: Caller,
     log: Option<LogIdentity>,
-    /// A version that has this schema, and when that was found.
+    /// A version that has this ontology, and when that was found.
     at: Version,
     checked: Instant,
-    /// The hashes of the access paths that it depends on.
-    paths: Arc<[u64]>,
-    schema: Arc<Schema>,
+    ontology: Arc<Ontology>,
 }
 
 /// The schema of a query. It becomes a part of the read set.
 pub async fn schema_of(cx: Cx<'_>) -> Result<Arc<Schema>> {
-    let limits = &cx.options.limits;
-    let key = (limits.inference.unwrap_or_default(), readable(vec![RESERVED.default, RESERVED.union], &limits.rights));
-    let schema = if let Some((schemas, at)) = cx.options.schemas.as_ref().zip(cx.options.version) {
-        let holds = |cached: &Cached| cached.at.epoch == at.epoch && cx.data.is_same_at(cached.at.index, &cached.paths);
-        match schemas.find(&key, holds) {
-            Some(cached) => cached.schema,
-            None => schemas.read(cx, key, None, at).await?,
-        }
-    } else if let Some(views) = cx.data.fragments() {
-        at_api_node(cx, key, views).await?
-    } else {
-        Arc::new(read::schema(cx, key.0, &key.1).await?)
+    let ontology = match cx.data.without_changes() {
+        Some((stored, planned)) => with_changes(cx, &stored, planned).await,
+        None => of_version(cx, cx.data).await,
     };
-    cx.reads.iter().for_each(|reads| lock(reads).extend(&schema.reads));
-    Ok(schema)
+    let ontology = ontology.map_err(with_remedy)?;
+    if let Some(reads) = &cx.reads {
+        lock(reads).extend(&ontology.reads);
+    }
+    Ok(ontology.schema.clone())
 }
 
-/// Another version costs one small call, unless its schema differs.
-async fn at_api_node(cx: Cx<'_>, key: Key, views: &dyn Fragments) -> Result<Arc<Schema>> {
-    let (schemas, at) = views.schemas();
-    let now = cx.options.env.now();
-    if let Some(cached) = schemas.find(&key, |cached| cached.at == at && now - cached.checked < AGE_MAX) {
-        return Ok(cached.schema);
+async fn with_changes(cx: Cx<'_>, stored: &dyn Data, planned: &Planned) -> Result<Arc<Ontology>> {
+    if let Some(known) = planned.schema.0.get().cloned() {
+        return Ok(known);
     }
-    let newest = schemas.find(&key, |cached| cached.at.epoch == at.epoch);
-    let paths = newest.as_ref().map_or_else(Vec::new, |cached| cached.paths.to_vec());
-    let LastWrite { log, index, judged } = views.last_write(ViewLastWrite { at, paths }).await?;
-    // Both versions must lie in a stretch of the log without a write of these paths.
-    let holds =
-        |cached: &Cached| cached.log == log && [cached.at, at].iter().all(|own| (index..=judged).contains(&own.index));
-    match newest.filter(holds) {
-        Some(cached) => Ok(schemas.add(Cached { at, checked: now, ..cached })),
-        None => schemas.read(cx, key, log, at).await,
+    let mut ontology = of_version(cx, stored).await?;
+    let is_changed = planned.clears.iter().any(|graphs| ontology.has_facts_in(*graphs))
+        || planned.deletes.iter().chain(&planned.inserts).any(|fact| ontology.depends_on(fact));
+    if is_changed {
+        ontology = read_uncached(&of_node(cx, cx.data)).await?;
+    }
+    Ok(planned.schema.0.get_or_init(|| ontology).clone())
+}
+
+async fn of_version(cx: Cx<'_>, data: &dyn Data) -> Result<Arc<Ontology>> {
+    let in_view = cx.options.schemas.as_ref().zip(cx.options.version);
+    let Some((schemas, at)) = in_view.or_else(|| Some(data.fragments()?.schemas())) else {
+        return read_uncached(&of_node(cx, data)).await;
+    };
+    let limits = &cx.options.limits;
+    let readable = readable(vec![RESERVED.default, RESERVED.union, RESERVED.settings, RESERVED.shapes], &limits.rights);
+    let caller = Caller { level: limits.inference.unwrap_or_default(), readable };
+    let search = Search { shared: &schemas.0, query: cx, data, caller, at };
+    if let Some(ontology) = search.cached().await? {
+        return Ok(ontology);
+    }
+
+    let _turn = schemas.0.turn_to_read.lock().await;
+    match search.cached().await? {
+        Some(ontology) => Ok(ontology),
+        None => Box::pin(search.read()).await,
     }
 }
 
-impl Schemas {
-    fn find(&self, key: &Key, is_wanted: impl Fn(&Cached) -> bool) -> Option<Cached> {
-        lock(&self.0).iter().find(|cached| cached.key == *key && is_wanted(cached)).cloned()
-    }
+async fn read_uncached(cx: Cx<'_>) -> Result<Arc<Ontology>> {
+    let of = OntologyGraphs::read(cx).await?;
+    Ok(Arc::new(Ontology::new(Arc::new(Box::pin(read::schema(cx, &of.graphs)).await?), of)))
+}
 
-    async fn read(&self, cx: Cx<'_>, key: Key, log: Option<LogIdentity>, at: Version) -> Result<Arc<Schema>> {
-        let schema = Arc::new(read::schema(cx, key.0, &key.1).await?);
-        let mut reads = Reads::default();
-        reads.extend(&schema.reads);
-        Ok(self.add(Cached { key, log, at, checked: cx.options.env.now(), paths: reads.hashes().into(), schema }))
-    }
+/// A context whose ids and memory are not those of the query.
+fn of_node<'a>(query: Cx<'_>, data: &'a dyn Data) -> Box<Context<'a>> {
+    let limits = &query.options.limits;
+    let limits = Limits { memory_bytes_max: limits.memory_bytes_max.max(SCHEMA_BYTES_MAX), ..limits.clone() };
+    Box::new(Context::new(data, Options::new(&query.options.env, limits), query.dataset.clone()))
+}
 
-    fn add(&self, cached: Cached) -> Arc<Schema> {
-        let schema = cached.schema.clone();
-        let mut all = lock(&self.0);
-        all.retain(|own| !Arc::ptr_eq(&own.schema, &schema));
-        all.push_front(cached);
-        all.truncate(SCHEMAS_MAX);
-        while all.len() > 1 && all.iter().map(|own| own.schema.bytes).sum::<usize>() > BYTES_MAX {
-            all.pop_back();
+fn with_remedy(error: QueryError) -> QueryError {
+    let QueryError::TooLarge { what, .. } = error else { return error };
+    QueryError::TooLarge {
+        what,
+        advice: "name fewer graphs with `beam config set ontology-graphs`, or raise [query] memory_mib",
+    }
+}
+
+/// The search for the ontology of one caller at one version.
+struct Search<'a> {
+    shared: &'a Shared,
+    query: Cx<'a>,
+    data: &'a dyn Data,
+    caller: Caller,
+    at: Version,
+}
+
+impl Search<'_> {
+    async fn cached(&self) -> Result<Option<Arc<Ontology>>> {
+        for entry in self.nearest(|entry| entry.caller == self.caller).into_iter().flatten() {
+            let now = self.query.options.env.now();
+            if entry.at == self.at && now - entry.checked < AGE_MAX {
+                return Ok(Some(entry.ontology));
+            }
+            if self.holds(&entry).await? {
+                return Ok(Some(self.shared.add(Entry { at: self.at.max(entry.at), checked: now, ..entry })));
+            }
         }
-        schema
+        Ok(None)
+    }
+
+    /// Of some entries, the last one up to the version, and the first one after it.
+    fn nearest(&self, is_wanted: impl Fn(&Entry) -> bool) -> [Option<Entry>; 2] {
+        let entries = lock(&self.shared.entries);
+        let wanted = || entries.iter().filter(|entry| entry.at.epoch == self.at.epoch && is_wanted(entry));
+        let before = wanted().rev().filter(|entry| entry.at <= self.at).max_by_key(|entry| entry.at);
+        let after = wanted().filter(|entry| entry.at > self.at).min_by_key(|entry| entry.at);
+        [before.cloned(), after.cloned()]
+    }
+
+    /// Whether the version has the ontology of an entry. At an api node, that usually costs one small call.
+    async fn holds(&self, entry: &Entry) -> Result<bool> {
+        let ontology = &entry.ontology;
+        if self.is_unwritten(entry, &ontology.paths, Clears::Count).await? {
+            return Ok(true);
+        }
+        // Nothing shows which axioms a clear has taken before the entry's version.
+        let clears = if entry.at < self.at { Clears::AreIgnored } else { Clears::Count };
+        if !self.is_unwritten(entry, &ontology.paths, clears).await? {
+            for paths in ontology.exact_paths() {
+                if !self.is_unwritten(entry, &paths, clears).await? {
+                    return Ok(false);
+                }
+            }
+        }
+        Box::pin(ontology.has_survived_clears(&of_node(self.query, self.data))).await
+    }
+
+    /// Whether both versions lie in a stretch of the log without a write of some access paths.
+    async fn is_unwritten(&self, entry: &Entry, paths: &[u64], clears: Clears) -> Result<bool> {
+        let Some(LastWrite { log, index, judged }) = self.last_write(paths, clears).await? else {
+            return Ok(self.data.is_same_at(entry.at.index, paths, clears));
+        };
+        let are_within = [entry.at, self.at].iter().all(|own| (index..=judged).contains(&own.index));
+        Ok(entry.log == log && (are_within || entry.at == self.at))
+    }
+
+    /// None in a view.
+    async fn last_write(&self, paths: &[u64], clears: Clears) -> Result<Option<LastWrite>> {
+        let Some(views) = self.data.fragments() else { return Ok(None) };
+        Ok(Some(views.last_write(ViewLastWrite { at: self.at, paths: paths.to_vec() }, clears).await?))
+    }
+
+    async fn read(&self) -> Result<Arc<Ontology>> {
+        let cx = &of_node(self.query, self.data);
+        let log = self.last_write(&[], Clears::Count).await?.and_then(|last| last.log);
+        let of = OntologyGraphs::read(cx).await?;
+        let schema = match self.schema_of_others(&of.graphs, cx).await? {
+            Some(shared) => shared,
+            None => Arc::new(read::schema(cx, &of.graphs).await?),
+        };
+
+        let ontology = Arc::new(Ontology::new(schema, of));
+        let checked = cx.options.env.now();
+        Ok(self.shared.add(Entry { caller: self.caller.clone(), log, at: self.at, checked, ontology }))
+    }
+
+    /// The schema of another caller who sees the same axioms.
+    async fn schema_of_others(&self, graphs: &Graphs, cx: Cx<'_>) -> Result<Option<Arc<Schema>>> {
+        let may_fit = |Entry { caller, ontology, .. }: &Entry| {
+            let has_axioms = !ontology.schema.provenance.witnesses.is_empty();
+            *caller != self.caller && caller.level == self.caller.level && has_axioms && ontology.lies_within(graphs)
+        };
+        for entry in self.nearest(may_fit).into_iter().flatten() {
+            if self.holds(&entry).await? && entry.ontology.has_all_axioms_of(graphs, cx).await? {
+                return Ok(Some(entry.ontology.schema.clone()));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Shared {
+    fn add(&self, entry: Entry) -> Arc<Ontology> {
+        let ontology = entry.ontology.clone();
+        let mut entries = lock(&self.entries);
+        // A caller keeps one other ontology, for queries in the past.
+        let mut own_others = 0;
+        entries.retain(|old| {
+            let is_replaced = old.log != entry.log || Arc::ptr_eq(&old.ontology, &ontology);
+            own_others += usize::from(!is_replaced && old.caller == entry.caller);
+            !is_replaced && (old.caller != entry.caller || own_others <= 1)
+        });
+        entries.push_front(entry);
+        entries.truncate(ENTRIES_MAX);
+
+        let mut kept = HashSet::from_iter([Arc::as_ptr(&ontology.schema)]);
+        let mut room = OLDER_BYTES_MAX;
+        entries.retain(|entry| {
+            let schema = &entry.ontology.schema;
+            if schema.bytes <= room && kept.insert(Arc::as_ptr(schema)) {
+                room -= schema.bytes;
+            }
+            kept.contains(&Arc::as_ptr(schema))
+        });
+        ontology
     }
 }

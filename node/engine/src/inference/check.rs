@@ -1,20 +1,21 @@
-//! Lists the axioms that inference ignores, or follows only in part.
+//! Lists the axioms that inference ignores.
 
-use super::read::Axioms;
-use super::schema::{ClassRule, Concept, Direction, Kind, Schema};
+use super::axioms::Axioms;
+use super::ontology::OntologyGraphs;
+use super::schema::{Concept, Direction, Kind, Schema};
+use super::schema_of;
 use super::vocabulary::{IDS, OWL, id_of};
-use super::{Expander, schema_of};
 use crate::context::{Context, Cx, Options};
 use crate::dataset::Dataset;
-use crate::meter::Meter;
 use crate::provider::terms_with;
 use crate::task::empty_query;
-use crate::{Data, Event, QueryError, Result, Summary};
+use crate::{Data, Event, Result, Summary};
 use async_fn_stream::try_fn_stream;
 use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra;
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::settings::Inference;
+use beam_wire::shacl::SH;
 use beam_wire::{Term, TermId, codec};
 use futures::stream::BoxStream;
 use std::collections::BTreeSet;
@@ -51,7 +52,8 @@ pub fn check(graphs: Option<algebra::Dataset>, data: &dyn Data, options: Options
         let schema = schema_of(cx).await?;
         let mut findings = unsupported(cx).await?;
         findings.extend(schema.ignored.iter().map(|ignored| (ignored.subject, ignored.predicate, ignored.reason)));
-        findings.extend(cx.meter("the rules of the schema").run(|meter| incomplete(&schema, meter)).await?);
+
+        findings.extend(indirect(&schema));
         let variables = ["subject", "axiom", "about", "reason"].map(String::from).into();
         out.emit(Event::Head(Shape::Solutions { variables })).await;
         for (subject, axiom, reason) in findings {
@@ -75,7 +77,10 @@ fn named_near(schema: &Schema, subject: TermId) -> Option<TermId> {
 }
 
 async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
-    let mut words = Vec::new();
+    let mut words = vec![
+        (id_of(&[SH, "rule"].concat()), "rules of SHACL are not run"),
+        (id_of("http://www.w3.org/2003/11/swrl#Imp"), "rules of SWRL are not run"),
+    ];
     for (reason, names) in UNSUPPORTED {
         words.extend(names.split(' ').map(|name| (id_of(&[OWL, name].concat()), reason)));
     }
@@ -83,9 +88,11 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
         let of_owl = IDS.of_owl().into_iter().chain([IDS.symmetric, IDS.transitive]);
         words.extend(of_owl.map(|word| (word, "it needs `beam config set inference owl`")));
     }
+
+    let graphs = OntologyGraphs::read(cx).await?.graphs;
     let mut findings = Vec::new();
     for (word, reason) in words {
-        let mut axioms = Axioms::new(cx, &cx.dataset.default);
+        let mut axioms = Axioms::new(cx, &graphs);
         axioms.read_predicates(&[word], LISTED_MAX).await?;
         axioms.read_instances(&[word], LISTED_MAX).await?;
         let subjects =
@@ -95,39 +102,16 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
     Ok(findings)
 }
 
-/// Expands each rule, as a query would.
-fn incomplete(schema: &Schema, meter: &Meter<'_>) -> Result<BTreeSet<Finding>> {
-    let predicate = |concept: Concept| match schema.class_rules.get(&concept.term).and_then(|rules| rules.first()) {
-        _ if concept.kind == Kind::Forward => IDS.chain,
-        _ if concept.kind == Kind::Inverse => IDS.has_value,
-        Some(ClassRule::Intersection(_)) => IDS.intersection,
-        Some(ClassRule::HasValue { .. }) => IDS.has_value,
-        _ => IDS.some_values,
-    };
-    let mut findings = BTreeSet::new();
-    let classes = schema.class_rules.keys().copied().map(Concept::class);
-    for concept in classes.chain(schema.property_rules.keys().copied().map(Concept::role)) {
-        let mut expander = Expander::new(schema, meter, 0);
-        let node = expander.fresh();
-        let expanded = match concept.kind {
-            Kind::Class => expander.members(&node, concept.term, &BTreeSet::new()).map(drop),
-            _ => expander.links([&node, &node], concept.term).map(drop),
-        };
-        findings.extend(
-            expander
-                .recursive
-                .iter()
-                .map(|(own, _)| (own.term, predicate(*own), "it is recursive, and is applied only once")),
-        );
-        let reason = "members get its value, but nothing follows from that by transitivity or as a type";
-        findings.extend(expander.unfollowed.iter().map(|class| (*class, IDS.has_value, reason)));
-        match expanded {
-            Err(QueryError::Limit(_)) => {
-                findings.extend([(concept.term, predicate(concept), "it needs too many rules: queries for it fail")])
-            }
-            other => other?,
-        }
-        meter.set_reserved(0);
+/// The properties whose facts would only imply axioms of OWL.
+fn indirect(schema: &Schema) -> Vec<Finding> {
+    let predicates = IDS.of_owl().into_iter().chain([IDS.on_property]);
+    let predicates = predicates.filter(|word| ![IDS.equivalent_class, IDS.equivalent_property].contains(word));
+    let mut findings = Vec::new();
+    for word in predicates.map(Concept::role).chain([IDS.symmetric, IDS.transitive].map(Concept::class)) {
+        let below = schema.reach(word, Direction::Down).into_iter();
+        let roles = below.filter(|own| own.kind != Kind::Class && own.term != word.term);
+        findings
+            .extend(roles.map(|role| (role.term, word.term, "such an axiom counts only where it is stated directly")));
     }
-    Ok(findings)
+    findings
 }

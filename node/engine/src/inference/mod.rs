@@ -1,22 +1,36 @@
-//! Inference by rewriting: RDFS and a part of OWL 2 RL. Nothing is stored.
+//! Inference at query time: RDFS and a part of OWL 2 RL. Nothing is stored.
 //!
-//! A query [reads](read) the axioms in all graphs that its caller may read, at its own version. They form a [`schema`]. The compiler has
-//! each triple pattern [expanded](expand) into the ways in which it can follow from stated facts, and one of the [`operators`] returns
-//! each of its matches once. [`mod@check`] lists what all this leaves out.
+//! The [`axioms`] of a version are [read] into a [`schema`], which a node keeps in its [`cache`] until the
+//! [`ontology`] changes.
+//! A triple pattern is then answered in one of two ways, with the same result:
+//!
+//! - If a few joins of stated facts give all its matches, the compiler [unfolds](unfold) it into these. They get the
+//!   statistics and the access paths of any join, and [`any_of`] returns each match once.
+//! - Any other pattern is [`derived`]. The [`reasoner`] starts at the facts of the nodes in question, and applies the
+//!   schema's [`rules`] up to a fixed point. Its work follows the facts that it reaches.
+//!
+//! [`mod@check`] lists the axioms that have no effect.
 
+mod any_of;
+mod axioms;
 mod cache;
 mod check;
-mod expand;
-mod intersections;
-mod operators;
+mod derived;
+mod memo;
+mod ontology;
 mod read;
+mod reasoner;
 mod restrictions;
+mod rules;
 mod schema;
+mod unfold;
 mod vocabulary;
 
-pub use cache::{Schemas, schema_of};
+pub use any_of::AnyOf;
+pub use cache::{Clears, Schemas, schema_of};
 pub use check::check;
-pub use expand::{End, Expander, Goal};
-pub use intersections::Classify;
-pub use operators::{AnyOf, Implies};
+pub use derived::Derived;
+pub use memo::SchemaMemo;
+pub use rules::Tier;
 pub use schema::Schema;
+pub use unfold::{Goal, Unfolded, Unfolder};

@@ -11,7 +11,7 @@ use beam_wire::TermId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The memory of a restriction, or of an implication between two.
-const ITEM_BYTES: usize = 192;
+const ITEM_BYTES: usize = 768;
 
 /// A property, and a value or a class.
 type Key = [TermId; 2];
@@ -26,10 +26,9 @@ pub struct Restrictions {
 impl Restrictions {
     pub async fn add_to(self, schema: &mut Schema, cx: Cx<'_>, held: &mut Held) -> Result<()> {
         for nodes in self.values.values().chain(self.classes.values()) {
-            let first = Concept::class(nodes[0]);
-            for other in nodes[1..].iter().copied().map(Concept::class) {
-                schema.add_edge(first, other);
-                schema.add_edge(other, first);
+            for other in &nodes[1..] {
+                add_subclass(schema, nodes[0], *other);
+                add_subclass(schema, *other, nodes[0]);
             }
         }
         for ([property, _], nodes) in self.classes.iter().filter(|([_, class], _)| *class == IDS.thing) {
@@ -46,7 +45,7 @@ impl Restrictions {
         Ok(())
     }
 
-    /// The members of an `owl:hasValue` have that value. So they are in the domains of its property, and in other such classes.
+    /// The members of an `owl:hasValue` have that value. So they are in the same restriction on a wider property.
     async fn add_values(&self, schema: &mut Schema, cx: Cx<'_>, held: &mut Held) -> Result<()> {
         for (&[property, value], nodes) in &self.values {
             let class = nodes[0];
@@ -54,12 +53,12 @@ impl Restrictions {
             schema.property_rules.entry(property).or_default().push(PropertyRule::ValueOf { class, value });
             for above in schema.reach(Concept::role(property), Direction::Up) {
                 cx.work(0).await;
-                match (above.kind, self.values.get(&[above.term, value])) {
-                    (Kind::Class, _) => schema.add_edge(Concept::class(class), above),
-                    (Kind::Forward, Some(others)) => schema.add_edge(Concept::class(class), Concept::class(others[0])),
-                    _ => continue,
+                if above.kind == Kind::Forward
+                    && let Some(others) = self.values.get(&[above.term, value])
+                {
+                    add_subclass(schema, class, others[0]);
+                    reserve(schema, held)?;
                 }
-                reserve(schema, held)?;
             }
         }
         Ok(())
@@ -87,7 +86,7 @@ impl Restrictions {
                             && known.insert(other)
                         {
                             reserve(schema, held)?;
-                            schema.add_edge(Concept::class(self.classes[key][0]), Concept::class(nodes[0]));
+                            add_subclass(schema, self.classes[key][0], nodes[0]);
                             has_more = true;
                         }
                     }
@@ -100,7 +99,13 @@ impl Restrictions {
     }
 }
 
-/// Counts a restriction or an implication against the memory of the query. They can be as many as the square of the axioms.
+fn add_subclass(schema: &mut Schema, narrow: TermId, wide: TermId) {
+    if narrow != wide {
+        schema.add_implied_subclass([narrow, wide], [narrow, IDS.on_property]);
+    }
+}
+
+/// Counts the memory of a restriction or an implication. They can be as many as the square of the axioms.
 pub fn reserve(schema: &mut Schema, held: &mut Held) -> Result<()> {
     schema.bytes += ITEM_BYTES;
     held.resize(schema.bytes)

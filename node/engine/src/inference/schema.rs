@@ -4,8 +4,10 @@
 //! a wider role, and from a role to its domain. A range is the domain of the inverse role. So one search below a class finds all classes
 //! and roles that make a node its member.
 
+use super::axioms::Provenance;
+use super::rules::Rules;
+use super::vocabulary::{IDS, id_of};
 use beam_wire::TermId;
-use beam_wire::fact::Pattern;
 use foldhash::{HashMap, HashSet};
 use oxrdf::Term;
 use std::collections::BTreeMap;
@@ -15,8 +17,13 @@ pub enum Kind {
     Class,
     Forward,
     Inverse,
-    /// Any term. It implies only itself.
-    Plain,
+}
+
+impl Kind {
+    /// 0 for the outgoing facts of a node, and 1 for the incoming ones.
+    pub fn side(self) -> usize {
+        usize::from(self == Kind::Inverse)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -50,6 +57,7 @@ pub enum ClassRule {
 #[derive(PartialEq)]
 pub enum PropertyRule {
     Transitive,
+    /// It has at least two links.
     Chain(Vec<TermId>),
     /// All members of the class have the value.
     ValueOf {
@@ -60,9 +68,29 @@ pub enum PropertyRule {
     Types,
     /// It links to itself each node of its facts, and each instance of these classes.
     Reflexive(Vec<TermId>),
+    /// It links different nodes that this other property links in both directions.
+    Mutual(TermId),
+    /// It links the pair in those graphs in which the `witness` is the subject of the property `stated_by`.
+    Implied {
+        pair: [TermId; 2],
+        witness: TermId,
+        stated_by: TermId,
+    },
 }
 
-/// An axiom that has no effect, or not all that it should.
+impl PropertyRule {
+    /// Whether other rules do not see its facts.
+    pub fn is_for_answers(&self) -> bool {
+        matches!(self, PropertyRule::Reflexive(_) | PropertyRule::Mutual(_))
+    }
+
+    /// Whether a path of stated facts gives all that other rules see of it.
+    pub fn is_path(&self) -> bool {
+        matches!(self, PropertyRule::Transitive | PropertyRule::Chain(_)) || self.is_for_answers()
+    }
+}
+
+/// An axiom that has no effect.
 pub struct Ignored {
     pub subject: TermId,
     pub predicate: TermId,
@@ -78,8 +106,9 @@ pub struct Schema {
     /// All that its axioms name, and the vocabulary.
     pub terms: HashMap<TermId, Term>,
     pub ignored: Vec<Ignored>,
-    /// What was read for it.
-    pub reads: Vec<Pattern>,
+    /// All of the above, for the reasoner.
+    pub rules: Rules,
+    pub provenance: Provenance,
     pub bytes: usize,
 }
 
@@ -112,6 +141,23 @@ impl Schema {
         }
     }
 
+    /// Adds a subclass that a definition implies. `definition` is a node of it, and a predicate that this node has.
+    pub fn add_implied_subclass(&mut self, pair: [TermId; 2], definition: [TermId; 2]) {
+        let [witness, stated_by] = definition;
+        self.add_edge(Concept::class(pair[0]), Concept::class(pair[1]));
+        self.add_property_rule(IDS.subclass, PropertyRule::Implied { pair, witness, stated_by });
+    }
+
+    pub fn add_property_rule(&mut self, property: TermId, rule: PropertyRule) {
+        self.property_rules.entry(property).or_default().push(rule);
+    }
+
+    /// All edges, in the same order on every node.
+    pub fn edges(&self) -> Vec<(Concept, Concept)> {
+        let by_start = BTreeMap::from_iter(&self.edges[Direction::Up as usize]);
+        by_start.into_iter().flat_map(|(from, all)| all.iter().map(|to| (*from, *to))).collect()
+    }
+
     pub fn next_to(&self, concept: Concept, direction: Direction) -> &[Concept] {
         self.edges[direction as usize].get(&concept).map_or(&[], Vec::as_slice)
     }
@@ -129,18 +175,38 @@ impl Schema {
         reached
     }
 
-    /// The definitions of a class, with their positions.
-    pub fn definitions(&self, class: TermId) -> impl Iterator<Item = (usize, &ClassRule)> {
-        self.class_rules.get(&class).into_iter().flatten().enumerate()
+    pub fn definitions(&self, class: TermId) -> impl Iterator<Item = &ClassRule> {
+        self.class_rules.get(&class).into_iter().flatten()
     }
 
     pub fn rules_of(&self, role: Concept) -> &[PropertyRule] {
         self.property_rules.get(&role.term).map_or(&[], Vec::as_slice)
     }
 
+    /// The predicates that may be inferred although no fact has their texts.
+    pub fn built_in_predicates(&self) -> [&Term; 5] {
+        [IDS.rdf_type, IDS.subclass, IDS.subproperty, IDS.equivalent_class, IDS.equivalent_property]
+            .map(|id| &self.terms[&id])
+    }
+
+    pub fn is_equivalence(&self, role: Concept) -> bool {
+        matches!(self.rules_of(role).first(), Some(PropertyRule::Mutual(_)))
+    }
+
+    pub fn is_transitive(&self, role: Concept) -> bool {
+        self.rules_of(role).contains(&PropertyRule::Transitive)
+    }
+
+    pub fn chains_of(&self, role: Concept) -> impl Iterator<Item = &[TermId]> {
+        self.rules_of(role).iter().filter_map(|rule| match rule {
+            PropertyRule::Chain(links) => Some(&links[..]),
+            _ => None,
+        })
+    }
+
     /// Whether a fact with this property makes its subject, or its object, a member of a class.
     pub fn gives_class(&self, property: &str, is_object: bool, class: &str) -> bool {
-        let [property, class] = [property, class].map(super::vocabulary::id_of);
+        let [property, class] = [property, class].map(id_of);
         let role = Concept { term: property, kind: if is_object { Kind::Inverse } else { Kind::Forward } };
         let is_plain = |rule: &PropertyRule| matches!(rule, PropertyRule::Transitive | PropertyRule::Chain(_));
         self.reach(role, Direction::Up).contains(&Concept::class(class))

@@ -22,6 +22,7 @@ mod subquery;
 mod triple;
 
 pub use adjacency::ChangedKeys;
+pub use distinct::first_rows;
 pub use equi_join::EquiJoin;
 pub use gather::Gathering;
 pub use nested::join_with;

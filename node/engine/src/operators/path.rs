@@ -14,8 +14,8 @@ use crate::context::Cx;
 use crate::cost::Cost;
 use crate::fragment::Printer;
 use crate::memory::Held;
-use crate::plan::{Edge, Path, Slot, Triple};
-use crate::provider::RowProvider;
+use crate::plan::{Edge, Path, Slot};
+use crate::provider::{self, RowProvider};
 use crate::table::{KeySet, Table};
 use crate::tuning::{PAIRS, WALKS_GROWTH};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
@@ -93,16 +93,17 @@ impl Path {
             let origins = self.ends[end].column(&keys);
             return keys.with(self.origin, origins).into_rows(cx);
         }
-        let first: Vec<(&Triple, bool)> = match self.may_be_empty {
-            true => vec![(&self.any, false), (&self.any, true)],
-            false => self.edges.iter().filter_map(|edge| Some((edge.triple.as_ref()?, edge.inverse))).collect(),
-        };
-        let nodes = move |(triple, inverse): (&'a Triple, bool)| {
-            let [node, _] = self.sides(inverse);
-            let facts = triple.join(cx, keys.clone(), self.carried().with(node));
-            facts.map_ok(move |batch| renamed(batch, node, self.origin)).boxed()
-        };
-        stream::iter(first).flat_map(nodes).boxed()
+        let nodes_of = move |facts: Rows<'a>, node| facts.map_ok(move |batch| renamed(batch, node, self.origin));
+        let is_first = |edge: &&Edge| !self.may_be_empty || edge.derived.is_some();
+        let all_keys = keys.clone();
+        let of_edges = self.edges.iter().filter(is_first).filter_map(move |edge| {
+            let [node, _] = self.sides(edge.inverse);
+            Some(nodes_of(edge.join(cx, keys.clone(), self.carried().with(node))?, node))
+        });
+        let sides = self.sides(false).into_iter().filter(|_| self.may_be_empty);
+        let of_all =
+            sides.map(move |node| nodes_of(self.any.join(cx, all_keys.clone(), self.carried().with(node)), node));
+        stream::iter(of_all.chain(of_edges)).flatten().boxed()
     }
 
     /// The variables of a fact that an edge leads from and to.
@@ -184,15 +185,24 @@ impl Path {
 
     /// The nodes that an edge leads to; none unless it follows a fact.
     fn follow<'a>(&'a self, cx: Cx<'a>, edge: &'a Edge, from: usize, at: &Batch) -> Option<Rows<'a>> {
-        let triple = edge.triple.as_ref()?;
         debug_assert!(edge.except.is_sorted());
         let [here, there] = self.sides(edge.inverse != (from == 1));
         let [_, predicate, _] = self.any.all_vars();
-        let facts = triple.join(cx, renamed(at.clone(), self.node, here), self.carried().with(there).with(predicate));
+        let facts = edge.join(cx, renamed(at.clone(), self.node, here), self.carried().with(there).with(predicate))?;
         Some(Box::pin(facts.map_ok(move |batch| {
             let predicates = batch.column(predicate).into_owned();
             renamed(batch.filter(|row| edge.except.binary_search(&predicates[row]).is_err()), there, self.node)
         })))
+    }
+}
+
+impl Edge {
+    /// Joins some rows with its facts. None if it stays at its node.
+    fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Option<Rows<'a>> {
+        let triple = self.triple.as_ref()?;
+        let Some(derived) = &self.derived else { return Some(triple.join(cx, batch, needed)) };
+        let on = &batch.vars() & &triple.vars();
+        Some(provider::join(cx, &**derived, batch, &on, needed))
     }
 }
 

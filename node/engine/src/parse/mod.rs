@@ -10,7 +10,7 @@ pub use emptied::Emptied;
 pub use written::{Request, Written, decode};
 
 use crate::meter::Meter;
-use crate::rewrite::Rewriter;
+use crate::rewrite::{Rewriter, resolve_dataset};
 use crate::{Held, Limits, Memory, QueryError};
 use beam_rdf::convert::check_iri;
 use beam_rdf::prefixes::COMMON;
@@ -21,16 +21,13 @@ use beam_wire::message::scope::Dataset;
 /// The work of checking one byte of an IRI, in nanoseconds.
 const IRI_BYTE_STEPS: usize = 8;
 
-/// GraphDB's name for the stated facts.
-const EXPLICIT: &str = "http://www.ontotext.com/explicit";
-
 /// A query that can be evaluated.
 #[derive(Debug)]
 pub struct Query {
     /// Whether it has SERVICE.
     pub calls_out: bool,
     pub(super) algebra: algebra::Query,
-    /// It has `FROM` [`EXPLICIT`].
+    /// Its FROM asks for stated facts only, as in GraphDB.
     pub(super) is_explicit: bool,
     /// The hash of the text and the base. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
     pub(super) hash: blake3::Hash,
@@ -87,7 +84,7 @@ impl<'a> Text<'a> {
         .await?;
         let mut hasher = blake3::Hasher::new();
         hasher.update(self.base.unwrap_or_default().as_bytes()).update(b"\n").update(self.sparql.as_bytes());
-        let is_explicit = take_explicit(&mut algebra.dataset);
+        let is_explicit = resolve_dataset(&mut algebra.dataset)?.is_some();
         Ok(Query { algebra, is_explicit, calls_out, hash: hasher.finalize(), footprint })
     }
 
@@ -111,7 +108,7 @@ impl<'a> Text<'a> {
     }
 
     fn options<'m>(&'m self, meter: &'m Meter<'_>) -> beam_sparql::Options<'m> {
-        beam_sparql::Options { base: self.base, prefixes: &[], suggestions: COMMON, budget: meter }
+        beam_sparql::Options { base: self.base, prefixes: &[], suggestions: COMMON, pre_bound: &[], budget: meter }
     }
 
     fn give_dataset(&self, operation: &mut Operation, meter: &Meter<'_>) -> Result<(), QueryError> {
@@ -144,14 +141,6 @@ pub(crate) fn given_dataset(
     };
     let graphs = |iris: &[String]| iris.iter().map(graph).collect::<Result<Vec<_>, _>>();
     Ok(Some(algebra::Dataset { default: graphs(&dataset.default)?, named: Some(graphs(&dataset.named)?) }))
-}
-
-/// Removes [`EXPLICIT`], which names no graph, and returns whether it was there.
-fn take_explicit(dataset: &mut Option<algebra::Dataset>) -> bool {
-    let was_there =
-        dataset.as_mut().is_some_and(|own| own.default.extract_if(.., |graph| *graph == EXPLICIT).count() > 0);
-    dataset.take_if(|own| was_there && own.default.is_empty() && own.named.as_ref().is_none_or(Vec::is_empty));
-    was_there
 }
 
 pub(crate) async fn metered<T>(

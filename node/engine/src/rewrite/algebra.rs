@@ -1,6 +1,7 @@
 //! Applies each [`Rewrite`] to the algebra of a text, and refuses what Beam doesn't support.
 
 use super::noticed::{add_irreplaceable, noticed};
+use super::special_graphs::{check_graph, resolve_dataset};
 use super::{Rewrite, extensions, graph, variables};
 use crate::QueryError;
 use crate::meter::Meter;
@@ -51,6 +52,7 @@ impl<'a> Rewriter<'a> {
 
     /// Adds what an operation means to `operations`.
     pub fn operation(&mut self, mut operation: Operation, operations: &mut Vec<Operation>) -> Result {
+        check_graphs(&mut operation)?;
         match &mut operation {
             Operation::InsertData(data) | Operation::DeleteData(data) => check_depth(data)?,
             Operation::Modify(modify) => {
@@ -313,11 +315,29 @@ fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> R
     Ok(before.into_iter().chain([copy]).chain(after).collect())
 }
 
+/// Resolves or refuses the special graphs that an operation names outside of its WHERE.
+fn check_graphs(operation: &mut Operation) -> Result {
+    let check_all =
+        |all: &[Quads]| all.iter().flat_map(|quads| &quads.graph).try_for_each(|name| check_graph(name.as_str()));
+    match operation {
+        Operation::InsertData(data) | Operation::DeleteData(data) => check_all(data),
+        Operation::Modify(modify) => {
+            check_all(&modify.delete)?;
+            check_all(&modify.insert)?;
+            resolve_dataset(&mut modify.using)?.map_or(Ok(()), |stated| check_graph(stated.as_str()))
+        }
+        Operation::Transfer { from, to, .. } => from.iter().chain(&*to).try_for_each(|name| check_graph(name.as_str())),
+        Operation::Clear(Graphs::One(name)) | Operation::Load { into: Some(name), .. } => check_graph(name.as_str()),
+        Operation::Clear(_) | Operation::Load { .. } | Operation::Create { .. } => Ok(()),
+    }
+}
+
 fn check_supported(pattern: &Pattern) -> Result {
     match pattern {
         Pattern::Triples(triples) => {
             triples.iter().try_for_each(|triple| extensions::check_predicate(triple.predicate.as_str()))
         }
+        Pattern::Graph(Name::Iri(graph), _) => check_graph(graph.as_str()),
         Pattern::Path(way) => extensions::check_path(&way.path),
         Pattern::Values(values) => values.cells.iter().flatten().try_for_each(check_term_depth),
         _ => Ok(()),

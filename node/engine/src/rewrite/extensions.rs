@@ -5,7 +5,7 @@ use crate::{QueryError, Result};
 use beam_sparql::algebra::Path;
 
 /// What to do instead, and the beginnings of the IRIs.
-const EXTENSIONS: [(&str, &[&str]); 5] = [
+const EXTENSIONS: [(&str, &[&str]); 7] = [
     (
         "search with <http://jena.apache.org/text#query> in a triple of its own (docs/query/text-search.md)",
         &[
@@ -42,6 +42,31 @@ const EXTENSIONS: [(&str, &[&str]); 5] = [
         &["http://jena.apache.org/ARQ/property#", "http://jena.hpl.hp.com/ARQ/property#", "http://spinrdf.org/spif#"],
     ),
     ("Beam takes no hints, so remove the triple", &["http://www.bigdata.com/queryHints#"]),
+    (
+        "ask for rdf:type, rdfs:subClassOf or rdfs:subPropertyOf with infer=false, or drop the indirect ones by FILTER NOT EXISTS",
+        &[
+            "http://www.openrdf.org/schema/sesame#direct",
+            "http://rdf4j.org/schema/rdf4j#direct",
+            "tag:stardog:api:property:direct",
+            "tag:stardog:api:property:strict",
+        ],
+    ),
+    (
+        "see docs/start/migrating.md for what takes its place",
+        &[
+            "tag:stardog:api:",
+            "http://www.ontotext.com/owlim/",
+            "http://www.ontotext.com/graphdb/",
+            "http://www.ontotext.com/plugins/",
+            "http://www.ontotext.com/path#",
+            "http://www.ontotext.com/proof/",
+            "http://www.ontotext.com/at/",
+            "http://www.ontotext.com/gpt/",
+            "http://www.ontotext.com/js#",
+            "http://www.ontotext.com/helper/",
+            "http://www.ontotext.com/provenance/",
+        ],
+    ),
 ];
 
 pub fn check_predicate(iri: &str) -> Result<()> {

@@ -12,8 +12,10 @@ mod algebra;
 mod extensions;
 mod graph;
 mod noticed;
+mod special_graphs;
 mod variables;
 
+pub use special_graphs::{check_graph, graphs_meant_by, resolve_dataset};
 pub use variables::in_scope;
 
 pub use algebra::{Rewriter, is_transfer};

@@ -57,7 +57,7 @@ fn text_of(expression: &Expression) -> Option<&str> {
 impl Probe {
     /// At least the objects that pass; none if there is no index, or if they are many. `work` is that of the query without them.
     pub async fn candidates(self, cx: Cx<'_>, work: f64) -> Result<Option<Vec<TermId>>> {
-        let facts = cx.statistics.counts[self.triple].facts.min(work);
+        let facts = cx.statistics.counts(self.triple).facts.min(work);
         if facts <= cx.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64 {
             return Ok(None);
         }

@@ -5,8 +5,10 @@ use beam_wire::Term;
 use beam_wire::shacl::{SH, shown};
 use oxrdf::vocab::{rdf, rdfs, xsd};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 /// The objects by subject and predicate.
+#[derive(Default)]
 pub struct ShapesGraph(pub BTreeMap<Term, BTreeMap<String, BTreeSet<Term>>>);
 
 impl ShapesGraph {
@@ -41,6 +43,10 @@ impl ShapesGraph {
         self.all(subject, name).any(|value| *value == boolean(true))
     }
 
+    pub fn has_query(&self, node: &Term) -> bool {
+        self.all(node, "select").chain(self.all(node, "ask")).next().is_some()
+    }
+
     /// Some nodes, and all that a predicate leads to from them.
     pub fn reach<'g>(&'g self, nodes: impl Iterator<Item = &'g Term>, predicate: &str) -> BTreeSet<&'g Term> {
         let (mut open, mut reached) = (Vec::from_iter(nodes), BTreeSet::new());
@@ -70,14 +76,31 @@ impl ShapesGraph {
         Some(items)
     }
 
-    /// The error for an ill-formed shape. People know a blank one by its path.
-    pub fn wrong(&self, shape: &Term, why: impl std::fmt::Display) -> QueryError {
-        let name = match (shape, self.all(shape, "path").next()) {
-            (Term::Blank(_), Some(path @ Term::Iri(_))) => format!("with the path {}", shown(path)),
-            _ => shown(shape),
-        };
-        QueryError::Invalid(format!("the shape {name} cannot be used: {why}"))
+    /// The error for an ill-formed shape.
+    pub fn wrong(&self, shape: &Term, why: impl Display) -> QueryError {
+        QueryError::Invalid(obstacle(&self.name(shape), why))
     }
+
+    /// People know a blank shape by its path or its target.
+    pub fn name(&self, shape: &Term) -> String {
+        let iri = |name| self.all(shape, name).find(|value| matches!(value, Term::Iri(_)));
+        match (shape, iri("path"), iri("targetClass")) {
+            (Term::Blank(_), Some(path), _) => format!("with the path {}", shown(path)),
+            (Term::Blank(_), _, Some(class)) => format!("for the class {}", shown(class)),
+            _ => shown(shape),
+        }
+    }
+
+    /// The subjects and objects of a predicate.
+    pub fn pairs<'g>(&'g self, predicate: &'g str) -> impl Iterator<Item = (&'g Term, &'g Term)> {
+        self.0
+            .iter()
+            .flat_map(move |(subject, own)| std::iter::repeat(subject).zip(own.get(predicate).into_iter().flatten()))
+    }
+}
+
+pub fn obstacle(name_of_shape: &str, why: impl Display) -> String {
+    format!("the shape {name_of_shape} cannot be used: {why}")
 }
 
 pub fn sh(name: &str) -> Term {

@@ -1,22 +1,35 @@
 //! SHACL Core and SHACL-SPARQL.
 //!
-//! A shapes [`graph`] is [parsed](parse) into the [`model`]. Each step of a path, each test of a value and each [query](sparql) becomes a
-//! pattern, which the engine compiles. The [`validator`] runs these for thousands of nodes at a time, to [`check`] either all targets or
-//! those that a [write](mod@write) has [`affected`]. So validation has the access paths, the limits and the read set of any query. It sees
-//! only stated facts. [`report`] turns what it finds into RDF.
+//! A shapes [`graph`] is [parsed](parse) into the [`model`]. Its [`structure`] says which shapes use which, and its
+//! [`scopes`] to which graphs they apply. Tests of values and queries become patterns, which the engine compiles when they
+//! are first needed. So validation has the access paths, the limits and the read set of any query.
+//!
+//! A [`validator`] works on thousands of nodes at a time. It follows [`paths`] through the stated [`facts`], finds
+//! [`classes`] and [`targets`], [checks](check) constraints, and decides the [`conformance`] of nested shapes. It does
+//! so for all targets of a [`request`], or for what a [write](mod@write) has [`affected`]. [`report`] turns what it finds
+//! into RDF, and a [`summary`] tells the author of shapes what has no effect.
 
 mod affected;
 mod check;
+mod classes;
+mod conformance;
+mod facts;
 mod graph;
-mod matches;
 mod model;
 mod parse;
+mod paths;
+mod refusal;
 mod report;
 mod request;
-mod sparql;
+mod scopes;
+mod sets;
+mod structure;
+mod summary;
+mod targets;
 mod validator;
 mod write;
 
-pub use model::Shapes;
 pub use request::{Validation, validate};
+pub use scopes::ScopedShapes;
+pub use summary::ShapesSummary;
 pub use write::{Affected, Write};

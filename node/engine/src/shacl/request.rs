@@ -1,26 +1,32 @@
 //! Validates a graph with the shapes of a request.
 
-use super::validator::Validator;
-use super::{parse, report};
+use super::graph::ShapesGraph;
+use super::parse::Usage;
+use super::report;
+use super::scopes::{Links, ScopedShapes};
+use super::validator::{Extent, Validator, Warnings};
 use crate::Limits;
-use crate::compile::prepared::prepare;
 use crate::context::{Context, Options};
 use crate::count::count_up_to;
-use crate::dataset::Dataset;
+use crate::dataset::{Dataset, readable};
+use crate::look_up::look_up;
 use crate::parse::{Footprint, given_dataset, metered};
+use crate::provider::terms_with;
 use crate::task::empty_query;
 use crate::{CHUNK_BYTES, Data, Event, Query, QueryError, Result, Summary};
 use async_fn_stream::try_fn_stream;
 use beam_rdf::convert::{check_iri, from_oxrdf};
 use beam_sparql::algebra::{self, Form, TermPattern, TriplePattern};
+use beam_wire::TermId;
 use beam_wire::command::Builder;
 use beam_wire::env::Env;
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::message::{request, scope};
-use beam_wire::settings::{DEFAULT_GRAPH, UNION_GRAPH};
+use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH};
 use beam_wire::shacl::{RESULTS_MAX, SH};
 use beam_wire::{Term, codec};
 use futures::stream::BoxStream;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The work of adding a triple to a shapes graph, in nanoseconds.
@@ -82,20 +88,40 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
         }
 
         let query = &empty_query(validation.dataset.clone());
-        let dataset = Dataset::of(query, &options.limits);
-        // The report has an order of its own.
-        let mut cx = Context::new(data, Options { repeatable: false, ..options }, dataset);
+        let whole = Dataset::of(query, &options.limits);
+        let cx = Context::new(data, options, whole.clone());
         cx.memory.include(2 * validation.footprint.bytes);
         check_graph_exists(&cx, query).await?;
+
+        let links =
+            Links::in_triples(&validation.shapes).for_dataset(validation.dataset.as_ref().map(|_| &whole.default));
+        let linked = linked_shapes(&cx, &links).await?;
+        let graphs = || linked.iter().chain([(&RESERVED.shapes, &validation.shapes)]);
         let mut meter = cx.meter("its shapes");
-        meter.prepare_for(TRIPLE_STEPS * validation.shapes.len()).await?;
-        let shapes = meter.run(|meter| parse::shapes(validation.shapes.iter().cloned(), meter)).await?;
+        meter.prepare_for(TRIPLE_STEPS * graphs().map(|(_, triples)| triples.len()).sum::<usize>()).await?;
+        let parsing = meter.run(|meter| {
+            let graphs = graphs().map(|(name, triples)| (*name, ShapesGraph::of(triples.iter().cloned()))).collect();
+            ScopedShapes::parse(&graphs, &links, Usage::OneValidation, meter)
+        });
+        let scoped = parsing.await?;
         let _held = meter.into_held();
-        let prepared = prepare(&mut cx, query, &shapes.patterns).await?;
-        let results = Validator::new(&cx, &shapes, &prepared)?.check_all(RESULTS_MAX).await?;
+
+        let mut results = Vec::new();
+        for (shapes, scope) in scoped.each() {
+            // The report has an order of its own, so rows need none.
+            let Options { env, limits, version, cores, .. } = &cx.options;
+            let options = Options { version: *version, cores: cores.clone(), ..Options::new(env, limits.clone()) };
+            let own = Validator::context(data, options, scope.dataset(&whole, &limits.rights));
+            own.memory.include(cx.memory.used());
+
+            let validator = Validator::new(&own, shapes, Extent::AllTargets, Warnings::Count);
+            results.extend(validator.check_all(RESULTS_MAX - results.len()).await?);
+            cx.facts.fetch_add(own.facts.load(Relaxed), Relaxed);
+        }
+
         out.emit(Event::Head(Shape::Graph)).await;
         let (mut chunk, mut bytes) = (Vec::new(), 0);
-        let mut triples = report::triples(&shapes, results.is_empty(), results).peekable();
+        let mut triples = report::triples(results.is_empty(), results).peekable();
         while let Some(triple) = triples.next() {
             bytes += Builder::bytes_of(&triple, None);
             chunk.push(triple);
@@ -107,6 +133,19 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
         out.emit(Event::End(Summary { facts: cx.facts.load(Relaxed), ..Summary::default() })).await;
         Ok(())
     }))
+}
+
+/// The facts of the graphs that some shapes link to, as far as the caller may read them.
+async fn linked_shapes(cx: &Context<'_>, links: &Links) -> Result<BTreeMap<TermId, Vec<[Term; 3]>>> {
+    let mut graphs = BTreeMap::new();
+    for graph in links.other_graphs() {
+        let facts = look_up(cx, &[[None; 3]], &readable(vec![graph], &cx.options.limits.rights), usize::MAX).await?;
+        let ids = cx.ids.number(facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object]))?;
+        let term = |term| from_oxrdf(term).map_err(|error| QueryError::Invalid(error.to_string()));
+        let terms = terms_with(cx, ids).await?.into_iter().map(term).collect::<Result<Vec<_>>>()?;
+        graphs.insert(graph, terms.as_chunks().0.to_vec());
+    }
+    Ok(graphs)
 }
 
 /// A misspelt graph has no facts, and would conform to most shapes.

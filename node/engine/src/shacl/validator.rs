@@ -1,250 +1,230 @@
-//! What a validation reads: the values of paths, the instances of classes, and the targets of shapes.
+//! One validation of some graphs against one set of shapes: its state, and the patterns that it runs.
 
-use super::model::{PATH, Shape, Shapes, THIS, Target, VALUE};
+use super::classes::KnownClasses;
+use super::conformance::Verdicts;
+use super::facts::KnownFacts;
+use super::graph::obstacle;
+use super::model::{Arguments, PATH, PatternId, ShapeId, Shapes, THIS, Target, VALUE};
 use super::report::Outcome;
-use crate::batch::{Batch, Var};
+use super::sets::sorted;
+use crate::batch::{Batch, Var, rows_for};
 use crate::bits::Bits;
 use crate::compile::prepared::Prepared;
-use crate::context::{Cx, lock};
+use crate::context::{Context, Cx, Options, lock};
+use crate::dataset::Dataset;
+use crate::plan::Join;
 use crate::release::Releaser;
-use crate::{Id, Result};
-use beam_sparql::algebra::Path;
-use beam_wire::TermId;
-use foldhash::{HashMap, HashSet};
+use crate::{Data, Held, Id, QueryError, Result};
+use foldhash::HashMap;
 use futures::TryStreamExt;
-use futures::future::BoxFuture;
-use oxrdf::vocab::{rdf, rdfs};
-use oxrdf::{NamedNode, Variable};
-use std::sync::Mutex;
+use oxrdf::Variable;
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex};
 
 /// The memory of a row, with the copies that sorting and joining it make.
 const ROW_BYTES: usize = 32;
+/// Batches are sized for patterns with so many variables.
+const USUAL_COLUMNS: usize = 8;
+/// The list of obstacles ends at this size, so that it fits into an error.
+const OBSTACLES_BYTES_MAX: usize = 32 << 10;
 
-/// Ascending, each once.
-pub type Nodes = Vec<Id>;
-/// Nodes and their values. Ascending, each once.
-pub type Pairs = Vec<(Id, Id)>;
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Extent {
+    AllTargets,
+    /// What a change can affect. Facts are then on other nodes, so they are kept once they are read.
+    Affected,
+}
 
-pub struct Validator<'a> {
+/// What becomes of results with the severity `sh:Warning` or `sh:Info`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Warnings {
+    #[default]
+    Count,
+    Pass,
+}
+
+/// Its methods run one at a time. The locks only let their futures move between threads.
+pub struct Validator<'a, 's> {
     pub cx: Cx<'a>,
-    pub shapes: &'a Shapes,
-    pub prepared: &'a Prepared,
+    pub shapes: &'s Shapes,
+    pub extent: Extent,
+    pub warnings: Warnings,
     pub this: Var,
     pub value: Var,
     pub path: Var,
-    /// Each class so far, with itself and all its superclasses.
-    superclasses: Mutex<HashMap<Id, Nodes>>,
+    prepared: futures::lock::Mutex<Prepared>,
+    joins: Mutex<HashMap<PatternId, Arc<Join>>>,
+    pub(super) facts: Mutex<KnownFacts>,
+    pub(super) classes: Mutex<KnownClasses>,
+    pub(super) verdicts: Mutex<Verdicts>,
+    /// The memory of those three.
+    remembered: Mutex<Held>,
+    /// How often the current report has had the results of a property shape for a node.
+    pub(super) repeats: Mutex<HashMap<(ShapeId, Id), u8>>,
+    /// The property shapes and nodes that it has put off.
+    pub(super) too_deep: Mutex<Vec<(ShapeId, Vec<Id>)>>,
+    pub(super) detailed_results: AtomicUsize,
 }
 
-impl<'a> Validator<'a> {
-    pub fn new(cx: Cx<'a>, shapes: &'a Shapes, prepared: &'a Prepared) -> Result<Validator<'a>> {
-        let [this, value, path] = [THIS, VALUE, PATH].map(|name| prepared.vars[&Variable::new_unchecked(name)]);
-        let validator = Validator { cx, shapes, prepared, this, value, path, superclasses: Mutex::default() };
-        // The data may not have the texts of target nodes, so they must be among the ids that are never released.
-        for target in shapes.all.iter().flat_map(|shape| &shape.targets) {
-            if let Target::Nodes(nodes) = target {
-                validator.ids_of(nodes)?;
-            }
+impl<'a, 's> Validator<'a, 's> {
+    pub fn context(data: &dyn Data, options: Options, dataset: Dataset) -> Box<Context<'_>> {
+        let mut cx = Box::new(Context::new(data, options, dataset));
+        cx.batch_rows = rows_for(&cx, USUAL_COLUMNS);
+        cx.reads_all = true;
+        cx.statistics.all_facts = f64::MAX;
+        cx
+    }
+
+    pub fn new(cx: Cx<'a>, shapes: &'s Shapes, extent: Extent, warnings: Warnings) -> Validator<'a, 's> {
+        let mut prepared = Prepared::new();
+        let [this, value, path] = [THIS, VALUE, PATH].map(|name| prepared.var(&Variable::new_unchecked(name)));
+        Validator {
+            cx,
+            shapes,
+            extent,
+            warnings,
+            this,
+            value,
+            path,
+            prepared: prepared.into(),
+            joins: Mutex::default(),
+            facts: Mutex::default(),
+            classes: Mutex::default(),
+            verdicts: Mutex::default(),
+            remembered: cx.memory.hold("the nodes that it has checked").into(),
+            repeats: Mutex::default(),
+            too_deep: Mutex::default(),
+            detailed_results: AtomicUsize::new(0),
         }
-        Ok(validator)
     }
 
     /// The first results of all targets. They are the same on every node, because batches follow the order of the terms.
-    pub async fn check_all(&self, results_max: usize) -> Result<Vec<Outcome>> {
+    pub async fn check_all(&self, results_max: usize) -> Result<Vec<Outcome<'s>>> {
         let cx = self.cx;
+        self.compile(&Vec::from_iter(0..self.shapes.patterns.len())).await?;
+        // The data may not have the texts of target nodes, so they must be among the ids that are never released.
+        for target in self.shapes.all.iter().flat_map(|shape| &shape.targets) {
+            if let Target::Nodes(nodes) = target {
+                nodes.values().try_for_each(|node| cx.ids.add(node.clone()).map(drop))?;
+            }
+        }
+
         let mut releaser = Releaser::start(cx);
         let mut results = Vec::new();
-        let (mut held, mut bytes) = (cx.memory.hold("its targets and results"), 0);
-        for (position, shape) in self.shapes.all.iter().enumerate() {
+        let mut of_targets = cx.memory.hold("its targets");
+        let mut of_results = cx.memory.hold("its results");
+        for shape in (0..self.shapes.all.len()).filter(|shape| !self.shapes.all[*shape].constraints.is_empty()) {
             let mut targets = cx.ids.term_ids(&self.targets(shape).await?)?;
             targets.sort_unstable();
+            of_targets.resize(size_of_val(&*targets))?;
+
             for batch in targets.chunks(cx.full_rows()) {
-                let findings = self.check(position, &sorted(cx.ids.number(batch.iter().copied())?)).await?;
-                let new = self.outcomes(findings, results_max - results.len()).await?;
-                bytes += new.iter().map(Outcome::bytes).sum::<usize>();
-                held.resize(bytes + size_of_val(&*targets))?;
-                results.extend(new);
                 if results.len() == results_max {
                     return Ok(results);
                 }
+                let nodes = sorted(cx.ids.number(batch.iter().copied())?);
+                let findings = self.check(shape, &nodes, self.for_report(self.warnings)).await?;
+                let new = self.outcomes(findings, results_max - results.len()).await?;
+                of_results.grow(new.iter().map(Outcome::bytes).sum())?;
+                results.extend(new);
+
                 if releaser.is_due() {
-                    lock(&self.superclasses).clear();
+                    self.forget()?;
                     releaser.release()?;
                 }
+                self.forget_if_short_of_memory()?;
             }
         }
         Ok(results)
     }
 
-    /// All rows of a pattern for some bindings.
-    pub async fn run(&self, pattern: usize, bindings: Batch, needed: &[Var]) -> Result<Batch> {
-        let mut all = Batch::default();
-        if bindings.len > 0 {
-            let mut rows =
-                self.prepared.joins[pattern].run(self.cx, bindings, &Bits::from_iter(needed.iter().copied()));
-            while let Some(batch) = rows.try_next().await? {
-                all.append(batch);
-                self.check_room(all.len)?;
+    /// Compiles some patterns. Fails with all obstacles that the shapes are then known to have.
+    pub async fn compile(&self, patterns: &[PatternId]) -> Result<()> {
+        let texts = Vec::from_iter(patterns.iter().map(|pattern| &self.shapes.patterns[*pattern].0));
+        let joins = self.prepared.lock().await.add(self.cx, &texts).await?;
+
+        let mut obstacles = self.shapes.obstacles.clone();
+        for (pattern, join) in patterns.iter().zip(joins) {
+            match join {
+                Ok(join) => lock(&self.joins).extend([(*pattern, Arc::new(join))]),
+                Err(mistake) => {
+                    obstacles.push(obstacle(&self.shapes.all[self.shapes.patterns[*pattern].1].name, mistake))
+                }
             }
+        }
+        refuse(obstacles)
+    }
+
+    /// All rows of a pattern for some bindings.
+    pub async fn run(&self, pattern: PatternId, bindings: Batch, needed: &[Var]) -> Result<Batch> {
+        let mut all = Batch::default();
+        if bindings.len == 0 {
+            return Ok(all);
+        }
+        if !lock(&self.joins).contains_key(&pattern) {
+            Box::pin(self.compile(&[pattern])).await?;
+        }
+
+        let join = lock(&self.joins)[&pattern].clone();
+        let mut rows = join.run(self.cx, bindings, &Bits::from_iter(needed.iter().copied()));
+        while let Some(batch) = rows.try_next().await? {
+            all.append(batch);
+            self.check_room(all.len)?;
         }
         Ok(all)
     }
 
+    pub async fn vars(&self, variables: &[Variable]) -> Vec<Var> {
+        let mut prepared = self.prepared.lock().await;
+        variables.iter().map(|variable| prepared.var(variable)).collect()
+    }
+
+    pub async fn with_arguments(&self, mut bindings: Batch, arguments: &Arguments) -> Result<Batch> {
+        let mut prepared = self.prepared.lock().await;
+        for (variable, term) in arguments {
+            let same = vec![self.cx.ids.add(term.clone())?; bindings.len];
+            bindings = bindings.with(prepared.var(variable), same);
+        }
+        Ok(bindings)
+    }
+
+    /// Fails unless so many rows fit into the memory for a moment.
     pub fn check_room(&self, rows: usize) -> Result<()> {
         self.cx.memory.hold("the values of its shapes").resize(rows.saturating_mul(ROW_BYTES))
     }
 
-    /// The facts of a property from some nodes, or from all.
-    pub async fn step(&self, property: &NamedNode, is_inverse: bool, from: Option<&[Id]>) -> Result<Pairs> {
-        let [here, there] = if is_inverse { [self.value, self.this] } else { [self.this, self.value] };
-        let bindings = from.map_or(Batch::of(1), |nodes| column(here, nodes));
-        Ok(pairs_of(&self.run(self.shapes.steps[property].1, bindings, &[here, there]).await?, [here, there]))
+    /// Counts so many more rows among what it remembers.
+    pub fn remember(&self, rows: usize) -> Result<()> {
+        lock(&self.remembered).grow(rows * ROW_BYTES)
     }
 
-    /// The values of a path for some nodes. Without a path, each node is its own value.
-    pub async fn values(&self, path: Option<&Path>, nodes: &[Id]) -> Result<Pairs> {
-        let own = || nodes.iter().map(|node| (*node, *node)).collect();
-        match path {
-            Some(Path::Iri(property)) => self.step(property, false, Some(nodes)).await,
-            Some(path) => self.follow(own(), path, false).await,
-            None => Ok(own()),
+    /// No check may be under way.
+    pub fn forget_if_short_of_memory(&self) -> Result<()> {
+        if self.cx.memory.can_spare(0) { Ok(()) } else { self.forget() }
+    }
+
+    fn forget(&self) -> Result<()> {
+        *lock(&self.facts) = KnownFacts::default();
+        *lock(&self.classes) = KnownClasses::default();
+        *lock(&self.verdicts) = Verdicts::default();
+        lock(&self.remembered).resize(0)
+    }
+}
+
+/// Fails with a list of the obstacles, if there are any.
+pub fn refuse(obstacles: Vec<String>) -> Result<()> {
+    let obstacles = sorted(obstacles);
+    let mut text = match &obstacles[..] {
+        [] => return Ok(()),
+        [only] => return Err(QueryError::Invalid(only.clone())),
+        all => format!("the shapes have {} obstacles:", all.len()),
+    };
+    for (listed, obstacle) in obstacles.iter().enumerate() {
+        if text.len() > OBSTACLES_BYTES_MAX {
+            text += &format!("\n- and {} more", obstacles.len() - listed);
+            break;
         }
+        text += &format!("\n- {obstacle}");
     }
-
-    /// All that a path leads to from any of some nodes.
-    pub async fn reach(&self, nodes: Nodes, path: &Path, is_inverse: bool) -> Result<Nodes> {
-        Ok(values_in(&self.follow(nodes.into_iter().map(|node| (0, node)).collect(), path, is_inverse).await?))
-    }
-
-    /// Moves the value of each pair along a path.
-    fn follow<'f>(&'f self, mut pairs: Pairs, path: &'f Path, is_inverse: bool) -> BoxFuture<'f, Result<Pairs>> {
-        Box::pin(async move {
-            self.cx.work(pairs.len()).await;
-            let mut reached = Vec::new();
-            match path {
-                _ if pairs.is_empty() => {}
-                Path::Iri(property) => {
-                    let facts = self.step(property, is_inverse, Some(&values_in(&pairs))).await?;
-                    self.check_room(pairs.iter().map(|(_, node)| group(&facts, *node).len()).sum())?;
-                    reached.extend(
-                        pairs
-                            .iter()
-                            .flat_map(|(origin, node)| group(&facts, *node).iter().map(|(_, next)| (*origin, *next))),
-                    );
-                }
-                Path::Reverse(inner) => return self.follow(pairs, inner, !is_inverse).await,
-                Path::Sequence(parts) => {
-                    for i in 0..parts.len() {
-                        pairs = self
-                            .follow(pairs, &parts[if is_inverse { parts.len() - 1 - i } else { i }], is_inverse)
-                            .await?;
-                    }
-                    return Ok(pairs);
-                }
-                Path::Alternative(parts) => {
-                    for part in parts {
-                        reached.extend(self.follow(pairs.clone(), part, is_inverse).await?);
-                        self.check_room(reached.len())?;
-                    }
-                }
-                Path::ZeroOrOne(inner) => {
-                    reached = [self.follow(pairs.clone(), inner, is_inverse).await?, pairs].concat()
-                }
-                Path::ZeroOrMore(inner) | Path::OneOrMore(inner) => {
-                    let mut seen =
-                        HashSet::from_iter(pairs.iter().copied().filter(|_| matches!(path, Path::ZeroOrMore(_))));
-                    while !pairs.is_empty() {
-                        pairs = self.follow(pairs, inner, is_inverse).await?;
-                        pairs.retain(|pair| seen.insert(*pair));
-                        self.check_room(seen.len())?;
-                    }
-                    reached.extend(seen);
-                }
-                Path::Except(_) => unreachable!("SHACL has no such path"),
-            }
-            Ok(sorted(reached))
-        })
-    }
-
-    /// Those nodes whose stated type is one of some classes, or a subclass.
-    pub async fn with_class(&self, types: &Pairs, classes: &Nodes) -> Result<Nodes> {
-        let stated = values_in(types);
-        let unknown =
-            Vec::from_iter(stated.iter().copied().filter(|class| !lock(&self.superclasses).contains_key(class)));
-        let above = self.values(Some(&subclass_path()), &unknown).await?;
-        let mut known = lock(&self.superclasses);
-        known.extend(unknown.iter().map(|class| (*class, values_in(group(&above, *class)))));
-        let fitting =
-            Vec::from_iter(stated.into_iter().filter(|own| known[own].iter().any(|class| has(classes, class))));
-        Ok(sorted(types.iter().filter(|(_, class)| has(&fitting, class)).map(|(node, _)| *node)))
-    }
-
-    pub async fn instances_among(&self, nodes: &[Id], class: TermId) -> Result<Nodes> {
-        let types = self.step(&rdf::TYPE.into(), false, Some(nodes)).await?;
-        self.with_class(&types, &self.cx.ids.number([class])?).await
-    }
-
-    pub async fn instances(&self, classes: Nodes) -> Result<Nodes> {
-        let below = self.reach(classes, &subclass_path(), true).await?;
-        Ok(values_in(&self.step(&rdf::TYPE.into(), true, Some(&below)).await?))
-    }
-
-    pub async fn targets(&self, shape: &Shape) -> Result<Nodes> {
-        self.targets_among(shape, None).await
-    }
-
-    /// The focus nodes of a shape among some nodes, or all of them.
-    pub async fn targets_among(&self, shape: &Shape, among: Option<&[Id]>) -> Result<Nodes> {
-        let mut all = Vec::new();
-        for target in &shape.targets {
-            match (target, among) {
-                (Target::Nodes(nodes), _) => {
-                    all.extend(self.ids_of(nodes)?.into_iter().filter(|id| among.is_none_or(|among| has(among, id))))
-                }
-                (Target::Class(class), Some(among)) => all.extend(self.instances_among(among, *class).await?),
-                (Target::Class(class), None) => all.extend(self.instances(self.cx.ids.number([*class])?).await?),
-                (Target::SubjectsOf(property, is_inverse), _) => {
-                    all.extend(self.step(property, *is_inverse, among).await?.iter().map(|pair| pair.0))
-                }
-            }
-        }
-        Ok(sorted(all))
-    }
-
-    fn ids_of(&self, terms: &[oxrdf::Term]) -> Result<Vec<Id>> {
-        terms.iter().map(|term| self.cx.ids.add(term.clone())).collect()
-    }
-}
-
-fn subclass_path() -> Path {
-    Path::ZeroOrMore(Path::Iri(rdfs::SUB_CLASS_OF.into()).into())
-}
-
-pub fn sorted<T: Ord>(items: impl IntoIterator<Item = T>) -> Vec<T> {
-    let mut items = Vec::from_iter(items);
-    items.sort_unstable();
-    items.dedup();
-    items
-}
-
-pub fn has<T: Ord>(sorted: &[T], item: &T) -> bool {
-    sorted.binary_search(item).is_ok()
-}
-
-pub fn values_in(pairs: &[(Id, Id)]) -> Nodes {
-    sorted(pairs.iter().map(|(_, value)| *value))
-}
-
-/// The pairs of one node.
-pub fn group<T>(pairs: &[(Id, T)], node: Id) -> &[(Id, T)] {
-    let rest = &pairs[pairs.partition_point(|(own, _)| *own < node)..];
-    &rest[..rest.iter().take_while(|(own, _)| *own == node).count()]
-}
-
-pub fn column(var: Var, nodes: &[Id]) -> Batch {
-    Batch::of(nodes.len()).with(var, nodes.to_vec())
-}
-
-pub fn pairs_of(rows: &Batch, [first, second]: [Var; 2]) -> Pairs {
-    sorted(rows.column(first).iter().copied().zip(rows.column(second).iter().copied()))
+    Err(QueryError::Invalid(text))
 }

@@ -1,12 +1,14 @@
-//! Validates a version with a write laid over it. The data is the union of all graphs.
+//! Validates a version with a write laid over it, and reads the shapes that are stored in it.
 
-use super::affected::Changed;
-use super::report::{self, Outcome};
-use super::validator::Validator;
-use super::{Shapes, parse};
-use crate::compile::prepared::prepare;
-use crate::context::{Context, Options, lock};
-use crate::dataset::Dataset;
+use super::affected::{Change, check_affected};
+use super::graph::ShapesGraph;
+use super::parse::Usage;
+use super::refusal::{RESULTS_MAX, violation};
+use super::report::Outcome;
+use super::scopes::{Links, ScopedShapes};
+use super::validator::{Extent, Validator, Warnings};
+use crate::context::{Options, lock};
+use crate::dataset::{Dataset, includes};
 use crate::meter::Meter;
 use crate::task::empty_query;
 use crate::update::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
@@ -14,23 +16,18 @@ use crate::{BATCH_MAX, DefaultGraph, Held, Limits, Memory, QueryError, Reads, Re
 use beam_wire::command::{AccessPath, Builder, FactRef};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::settings::RESERVED;
-use beam_wire::shacl::{ValidationReport, Violation};
-use beam_wire::{CallError, Fact, Term, TermId, codec};
+use beam_wire::settings::{RESERVED, WARNINGS_PASS, governs_validation};
+use beam_wire::{CallError, Fact, Term, TermId};
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A refusal has so many results at most. Two reports of this size fit into an error.
-const RESULTS_MAX: usize = 20;
-const REPORT_BYTES_MAX: usize = 16 << 10;
-/// Longer values are left out of it.
-const VALUE_BYTES_MAX: usize = 2048;
-/// Each api node holds the shapes, and compiles them for each write.
-const SHAPE_FACTS_MAX: usize = 100_000;
+/// The facts of all shapes graphs together. Each api node holds their shapes.
+const SHAPE_FACTS_MAX: usize = 250_000;
 
 /// The changes of one transaction.
 pub struct Write {
     data: Planned,
+    /// Those of the reserved shapes graph, and of the setting for warnings.
     shapes: Planned,
     bytes: usize,
     held: Held,
@@ -40,7 +37,9 @@ pub struct Write {
 pub enum Affected {
     /// All targets.
     All,
-    /// What these facts can affect. The data conforms without their changes.
+    /// What the inserts and deletes of the write can affect. The data conforms without them.
+    ByWrite,
+    /// What these other facts can affect. The data with the write has conformed before they were inserted or deleted.
     By(Vec<Fact>),
 }
 
@@ -51,8 +50,8 @@ impl Write {
         let mut write = Write { data: Planned::default(), shapes: Planned::default(), bytes: 0, held };
         write.data.add_to_index(&[]);
         for graphs in graphs {
-            let graph = if let GraphPattern::Named(graph) = graphs { *graph } else { TermId::DEFAULT_GRAPH };
-            write.changes_of(graph).into_iter().for_each(|planned| planned.clear(*graphs));
+            let is_system = matches!(graphs, GraphPattern::Named(graph) if RESERVED.is_system(graph));
+            if is_system { write.shapes.clear(*graphs) } else { write.data.clear(*graphs) }
         }
         write
     }
@@ -73,27 +72,27 @@ impl Write {
             other => other,
         })?;
         for fact in deletes.iter().map(|fact| fact.fact(ids)) {
-            if let Some(planned) = self.changes_of(fact.graph).filter(|planned| !planned.inserts.contains(&fact)) {
+            if let Some(planned) = self.changes_of(&fact).filter(|planned| !planned.inserts.contains(&fact)) {
                 planned.delete(fact);
             }
         }
         for fact in inserts.iter().map(|fact| fact.fact(ids)) {
-            self.changes_of(fact.graph).into_iter().for_each(|planned| planned.insert(fact));
+            self.changes_of(&fact).into_iter().for_each(|planned| planned.insert(fact));
         }
         Ok(())
     }
 
-    fn changes_of(&mut self, graph: TermId) -> Option<&mut Planned> {
-        if graph == RESERVED.shapes {
+    fn changes_of(&mut self, fact: &Fact) -> Option<&mut Planned> {
+        if governs_validation(fact) {
             Some(&mut self.shapes)
         } else {
-            (graph != RESERVED.settings).then_some(&mut self.data)
+            (fact.graph != RESERVED.settings).then_some(&mut self.data)
         }
     }
 
     /// What it can affect under the same shapes.
     pub fn affected(&self) -> Affected {
-        if self.data.clears.is_empty() { Affected::By(self.facts().copied().collect()) } else { Affected::All }
+        if self.data.clears.is_empty() { Affected::ByWrite } else { Affected::All }
     }
 
     /// Whether it deletes or inserts facts of the shapes graph.
@@ -101,133 +100,135 @@ impl Write {
         !self.shapes.deletes.is_empty() || !self.shapes.inserts.is_empty()
     }
 
-    fn facts(&self) -> impl Iterator<Item = &Fact> {
-        self.data.deletes.iter().chain(&self.data.inserts)
+    /// Whether it changes another graph from which some shapes were read.
+    pub fn changes_linked_shapes(&self, shapes: &ScopedShapes) -> bool {
+        let Planned { clears, deletes, inserts, .. } = &self.data;
+        let is_cleared = |graph| clears.iter().any(|graphs| includes(*graphs, graph));
+        shapes.linked.iter().any(is_cleared)
+            || deletes.iter().chain(inserts).any(|fact| shapes.linked.contains(&fact.graph))
     }
 
-    /// The facts of the shapes graph after it, in ascending order.
+    /// All facts that decide after it how writes are validated, in ascending order.
     pub async fn shape_facts(&self, source: &dyn Source) -> Result<Vec<Fact>> {
-        let all = Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(RESERVED.shapes) };
-        let mut found = Overlay::new(source, &self.shapes).lookup(vec![all], SHAPE_FACTS_MAX + 1).await?;
-        if found.facts.len() > SHAPE_FACTS_MAX {
+        let whole = |graph| Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(graph) };
+        let Fact { subject, predicate, graph, .. } = *WARNINGS_PASS;
+        let setting = Pattern { subject: Some(subject), predicate: Some(predicate), ..whole(graph) };
+        let reserved = Overlay::new(source, &self.shapes);
+        let mut facts = reserved.lookup(vec![whole(RESERVED.shapes), setting], SHAPE_FACTS_MAX + 1).await?.facts;
+
+        let linked = Vec::from_iter(Links::in_facts(&facts).other_graphs().into_iter().map(whole));
+        for graphs in linked.chunks(BATCH_MAX) {
+            let room = (SHAPE_FACTS_MAX + 1).saturating_sub(facts.len()).max(1);
+            facts.extend(Overlay::new(source, &self.data).lookup(graphs.to_vec(), room).await?.facts);
+        }
+        if facts.len() > SHAPE_FACTS_MAX {
             return Err(QueryError::Invalid(format!(
-                "the shapes graph may have {SHAPE_FACTS_MAX} facts: keep data in other graphs"
+                "the graphs of the shapes may have {SHAPE_FACTS_MAX} facts together: keep data in other graphs"
             )));
         }
-        found.facts.sort_unstable();
-        Ok(found.facts)
+        facts.sort_unstable();
+        Ok(facts)
     }
 
     /// The shapes that those facts state.
-    pub async fn shapes(&self, facts: &[Fact], source: &dyn Source, limits: Limits, env: &Env) -> Result<Shapes> {
+    pub async fn shapes(&self, facts: &[Fact], source: &dyn Source, limits: Limits, env: &Env) -> Result<ScopedShapes> {
         if facts.is_empty() {
-            return Ok(Shapes::default());
+            return Ok(ScopedShapes::default());
         }
-        let hashed = Vec::from_iter(BTreeSet::from_iter(facts.iter().flat_map(triple).filter(|id| !id.is_inline())));
+        let ids = facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object]);
+        let hashed = Vec::from_iter(BTreeSet::from_iter(ids.filter(|id| !id.is_inline())));
         let mut terms = BTreeMap::new();
         for ids in hashed.chunks(BATCH_MAX) {
             terms.extend(Overlay::new(source, &self.data).terms(ids.to_vec()).await?);
         }
+
         let (facts, own_env) = (facts.to_vec(), env.clone());
         let parse = move || {
             let memory = Memory::new(limits.memory_bytes_max, limits.pool.clone());
-            let meter = Meter::new(&limits, &own_env, &memory, "the shapes");
-            let term = |id: TermId| {
-                let term = id.inline().or_else(|| terms.get(&id).cloned()).ok_or_else(QueryError::term_missing)?;
-                meter.take(Builder::bytes_of_term(&term)).map(|()| term)
-            };
-            let triples = facts.iter().map(|fact| Ok([term(fact.subject)?, term(fact.predicate)?, term(fact.object)?]));
-            parse::shapes(triples.collect::<Result<Vec<_>>>()?.into_iter(), &meter)
+            parse_stored(&facts, &terms, &Meter::new(&limits, &own_env, &memory, "the shapes"))
         };
-        match env.blocking(parse).await? {
-            Shapes { volatile: Some(name), .. } => Err(QueryError::Invalid(format!(
-                "a shape of the database cannot call {name}, because data could break it without a write: check it with `beam validate`"
-            ))),
-            shapes => Ok(shapes),
-        }
+        env.blocking(parse).await
     }
 
-    /// Returns the read set within which the result holds. The error for data that does not conform is a [`Violation`].
+    /// Returns the read set within which the result holds. The error for data that does not conform is a
+    /// [`Violation`](beam_wire::shacl::Violation).
     pub fn validate<'a>(
         &'a self,
-        shapes: &'a Shapes,
+        shapes: &'a ScopedShapes,
         affected: &'a Affected,
         source: &'a dyn Source,
         limits: Limits,
         env: &'a Env,
     ) -> BoxFuture<'a, Result<Vec<u64>>> {
-        Box::pin(self.check(shapes, affected, source, limits, env))
+        Box::pin(async move {
+            if shapes.is_empty() {
+                return Ok(Vec::new());
+            }
+            let (results, reads) = self.check(shapes, affected, source, limits, env).await?;
+            if !results.is_empty() {
+                return Err(CallError::from(violation(results, &self.data)).into());
+            }
+            Ok(reads.map_or_else(|| vec![AccessPath::Everything.hash()], |reads| reads.hashes()))
+        })
     }
 
-    async fn check(
+    /// Returns the first results, and what was read unless that is everything.
+    async fn check<'s>(
         &self,
-        shapes: &Shapes,
+        scoped: &'s ScopedShapes,
         affected: &Affected,
         source: &dyn Source,
         limits: Limits,
         env: &Env,
-    ) -> Result<Vec<u64>> {
-        if shapes.is_empty() || matches!(affected, Affected::By(facts) if facts.is_empty()) {
-            return Ok(Vec::new());
-        }
+    ) -> Result<(Vec<Outcome<'s>>, Option<Reads>)> {
         let limits = Limits { default_graph: DefaultGraph { is_union: true, is_setting: false }, ..limits };
-        let query = empty_query(None);
+        let whole = Dataset::of(&empty_query(None), &limits);
         let source = &Overlay::new(source, &self.data);
         let data = Remote { source, facts_max: limits.facts_max, sizes: env.sizes().clone() };
-        let dataset = Dataset::of(&query, &limits);
-        let reads = matches!(affected, Affected::By(_)).then(Reads::default);
-        let mut cx = Context::new(&data, Options { reads, ..Options::new(env, limits) }, dataset);
-        let prepared = prepare(&mut cx, &query, &shapes.patterns).await?;
-        let validator = Validator::new(&cx, shapes, &prepared)?;
-        let results = match affected {
-            Affected::All => validator.check_all(RESULTS_MAX).await?,
-            Affected::By(facts) => {
-                validator.outcomes(Changed::new(&validator, facts).await?.check().await?, RESULTS_MAX).await?
-            }
+        let change = match affected {
+            Affected::All => None,
+            Affected::ByWrite => Some(Change::of_write(&self.data)),
+            Affected::By(facts) => Some(Change::of_others(facts, source).await?),
         };
-        if !results.is_empty() {
-            let mut own = Vec::new();
-            for result in results.iter().filter_map(|result| self.own_part(shapes, result.clone())) {
-                // Equal results would tell how many values are hidden.
-                if !own.contains(&result) {
-                    own.push(result);
-                }
+
+        let mut results = Vec::new();
+        let mut reads = change.as_ref().map(|_| Reads::default());
+        for (shapes, scope) in scoped.each() {
+            let dataset = scope.dataset(&whole, &limits.rights);
+            let change = change.as_ref().map(|change| change.within(&dataset.default));
+            if change.as_ref().is_some_and(Change::is_empty) {
+                continue;
             }
-            let restricted = short_report(shapes, own);
-            return Err(CallError::from(Violation { restricted, report: short_report(shapes, results) }).into());
-        }
-        Ok(cx.reads.as_ref().map_or_else(|| vec![AccessPath::Everything.hash()], |reads| lock(reads).hashes()))
-    }
 
-    /// What the writer knows of a result anyway. A value counts only if the write inserts it on the path of the result. If any mention
-    /// did, a writer could list guesses, and see which of them is the hidden value.
-    fn own_part(&self, shapes: &Shapes, mut result: Outcome) -> Option<Outcome> {
-        let focus = TermId::of(&result.focus);
-        if !self.facts().any(|fact| [fact.subject, fact.object].contains(&focus)) {
-            return None;
+            let cx = Validator::context(&data, Options { reads, ..Options::new(env, limits.clone()) }, dataset);
+            let room = RESULTS_MAX - results.len();
+            results.extend(match &change {
+                None => Validator::new(&cx, shapes, Extent::AllTargets, scoped.warnings).check_all(room).await?,
+                Some(change) => {
+                    let validator = Validator::new(&cx, shapes, Extent::Affected, scoped.warnings);
+                    validator.outcomes(check_affected(&validator, change).await?, room).await?
+                }
+            });
+            reads = cx.reads.as_ref().map(|reads| std::mem::take(&mut *lock(reads)));
         }
-        let is_inserted = |wanted| self.data.inserts.iter().any(|fact| triple(fact) == wanted);
-        if !result.fact(shapes).is_some_and(is_inserted) {
-            let is_about_focus = result.path.take().is_none() && result.shape(shapes).path.is_none();
-            result.value.take_if(|value| !is_about_focus || *value != result.focus);
-        }
-        result.messages.clear();
-        Some(result)
+        Ok((results, reads))
     }
 }
 
-fn short_report(shapes: &Shapes, mut results: Vec<Outcome>) -> ValidationReport {
-    for result in &mut results {
-        result.value.take_if(|value| Builder::bytes_of_term(value) > VALUE_BYTES_MAX);
+fn parse_stored(facts: &[Fact], terms: &BTreeMap<TermId, Term>, meter: &Meter<'_>) -> Result<ScopedShapes> {
+    let term = |id: TermId| {
+        let term = id.inline().or_else(|| terms.get(&id).cloned()).ok_or_else(QueryError::term_missing)?;
+        meter.take(Builder::bytes_of_term(&term)).map(|()| term)
+    };
+    let mut triples: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for fact in facts.iter().filter(|fact| fact.graph != RESERVED.settings) {
+        triples.entry(fact.graph).or_default().push([term(fact.subject)?, term(fact.predicate)?, term(fact.object)?]);
     }
-    loop {
-        let report = ValidationReport { triples: report::triples(shapes, false, results.clone()).collect() };
-        if codec::encode(&report).len() <= REPORT_BYTES_MAX || results.pop().is_none() {
-            return report;
-        }
-    }
-}
 
-fn triple(fact: &Fact) -> [TermId; 3] {
-    [fact.subject, fact.predicate, fact.object]
+    let graphs = triples.into_iter().map(|(name, triples)| (name, ShapesGraph::of(triples.into_iter()))).collect();
+    let mut shapes = ScopedShapes::parse(&graphs, &Links::in_facts(facts), Usage::Stored, meter)?;
+    if facts.contains(&WARNINGS_PASS) {
+        shapes.warnings = Warnings::Pass;
+    }
+    Ok(shapes)
 }

@@ -1,5 +1,6 @@
 //! Temporary files, and their limits.
 
+use crate::memory::Tenant;
 use crate::{Limits, MEMORY_BYTES, QueryError, Result};
 use beam_disk::budget::{Budget, Share};
 use beam_wire::{CallError, Code};
@@ -34,6 +35,7 @@ pub struct Scratch {
     what: &'static str,
     used: Arc<AtomicUsize>,
     max: usize,
+    tenant: Option<Arc<Tenant>>,
 }
 
 /// A file that is only appended to.
@@ -70,7 +72,13 @@ impl Scratch {
 
     fn new(limits: &Limits, what: &'static str, memory_bytes: usize) -> Option<Scratch> {
         let max = memory_bytes.saturating_mul(DISK_FACTOR);
-        Some(Scratch { space: limits.scratch.clone()?, what, used: Arc::default(), max })
+        Some(Scratch {
+            space: limits.scratch.clone()?,
+            what,
+            used: Arc::default(),
+            max,
+            tenant: limits.pool.tenant.clone(),
+        })
     }
 
     pub fn create(&self) -> Result<ScratchFile> {
@@ -87,20 +95,24 @@ impl ScratchFile {
     }
 
     pub fn append(&mut self, bytes: &[u8]) -> Result<Extent> {
-        let Scratch { what, used, max, .. } = &self.scratch;
+        let Scratch { what, used, max, tenant, .. } = &self.scratch;
         if used.load(Relaxed) > *max {
             return Err(QueryError::TooLarge {
                 what: format!("{what} need more than {} MiB of temporary files", max >> 20),
                 advice: "make it more selective, or raise [query] memory_mib",
             });
         }
-        if !self.share.grow(bytes.len() as u64) {
+        let of_tenant = tenant.as_ref().map_or(0, |tenant| tenant.file_bytes.load(Relaxed));
+        if !self.share.grow_for_tenant(bytes.len() as u64, of_tenant as u64) {
             return Err(no_room());
         }
 
         let extent = Extent::of(self.end(), bytes);
         self.file.write_all_at(bytes, extent.offset).map_err(failed)?;
         used.fetch_add(bytes.len(), Relaxed);
+        if let Some(tenant) = tenant {
+            tenant.file_bytes.fetch_add(bytes.len(), Relaxed);
+        }
         self.bytes += bytes.len();
         Ok(extent)
     }
@@ -123,6 +135,9 @@ impl ScratchFile {
 impl Drop for ScratchFile {
     fn drop(&mut self) {
         self.scratch.used.fetch_sub(self.bytes, Relaxed);
+        if let Some(tenant) = &self.scratch.tenant {
+            tenant.file_bytes.fetch_sub(self.bytes, Relaxed);
+        }
     }
 }
 

@@ -153,6 +153,7 @@ impl<'a> Planner<'a> {
                 let fanout = triple.fanout(self.cx, &slot.var().into_iter().collect());
                 Some(Start { end, facts: rows(slot)? * fanout })
             }),
+            Action::Path(path) if path.edges.iter().any(|edge| edge.derived.is_some()) => None,
             Action::Path(path) if path.edges.iter().filter_map(|edge| edge.triple.as_ref()).all(is_plain) => {
                 let starts = (0..2)
                     .filter_map(|end| Some(Start { end, facts: rows(path.ends[end])? * path.fanout(self.cx, end) }));

@@ -1,6 +1,7 @@
 //! A version of the database with unwritten changes on top, as later operations of one update see it.
 
 use crate::dataset::includes;
+use crate::inference::SchemaMemo;
 use crate::rights::single;
 use crate::{FactPages, Found, Fragments, QueryError, Source};
 use beam_wire::error::CallError;
@@ -25,6 +26,7 @@ pub struct Planned {
     /// The inserted facts by their predicates, objects and graphs, once an operation reads. Without it, each of 10,000 operations would
     /// look at all that those before it have inserted.
     pub(super) index: Option<BTreeSet<(TermId, Fact)>>,
+    pub(crate) schema: SchemaMemo,
 }
 
 /// The memory of a changed fact in a tree, and of its entries in the index.
@@ -38,12 +40,14 @@ const LEAST_ID: TermId = TermId([0; size_of::<TermId>()]);
 impl Planned {
     /// Deletes a fact.
     pub fn delete(&mut self, fact: Fact) {
+        self.schema.note_change(&fact);
         self.take_back(fact);
         self.deletes.insert(fact);
     }
 
     /// Inserts a fact.
     pub fn insert(&mut self, fact: Fact) {
+        self.schema.note_change(&fact);
         self.deletes.remove(&fact);
         self.inserts.insert(fact);
         if let Some(index) = &mut self.index {
@@ -97,6 +101,7 @@ impl Planned {
         inserted.into_iter().for_each(|fact| self.take_back(fact));
         self.deletes.retain(|fact| !includes(graphs, &fact.graph));
         self.clears.push(graphs);
+        self.schema.note_clear(graphs);
     }
 
     /// Whether a fact of the source is deleted.
@@ -198,6 +203,10 @@ impl Source for Overlay<'_> {
             return self.source.text_indexes(is_exact);
         }
         Box::pin(async move { Ok(TextIndex::defined_by(&self.lookup(patterns.into(), usize::MAX).await?.facts)) })
+    }
+
+    fn without_changes(&self) -> Option<(&dyn Source, &Planned)> {
+        Some((self.source, self.changes))
     }
 
     fn fragments(&self) -> Option<&dyn Fragments> {

@@ -4,7 +4,7 @@ use super::Lookups;
 use super::traversals::{Neighbours, traverses};
 use crate::exposure::Exposure;
 use crate::{Question, Topic, ranges_of};
-use beam_engine::{Centres, Fragment, Fragments, Graphs, QueryError, Schemas, Spool, Spooled};
+use beam_engine::{Centres, Clears, Fragment, Fragments, Graphs, QueryError, Schemas, Spool, Spooled};
 use beam_quarantine::query_text;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Size;
@@ -107,8 +107,8 @@ impl Fragments for Lookups<'_> {
         (&self.estimates.schemas, self.at)
     }
 
-    fn last_write(&self, request: ViewLastWrite) -> BoxFuture<'_, Result<LastWrite, CallError>> {
-        Box::pin(self.ask_for_last_write(request))
+    fn last_write(&self, request: ViewLastWrite, clears: Clears) -> BoxFuture<'_, Result<LastWrite, CallError>> {
+        Box::pin(self.ask_for_last_write(request, clears))
     }
 
     fn take_traffic(&self) -> Vec<Traffic> {
@@ -223,11 +223,7 @@ impl Question for Rows<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        if self.fragment.options == Default::default() {
-            view.supports(Kind::ViewFragment)
-        } else {
-            takes_options(view)
-        }
+        if self.fragment.options.are_ignorable() { view.supports(Kind::ViewFragment) } else { takes_options(view) }
     }
 
     fn is_harmless(&self) -> bool {

@@ -6,6 +6,7 @@ use crate::body::{Incoming, Response, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
 use crate::rights::Right;
+use crate::share::Work;
 use crate::version::parse_when;
 use beam_client::{Client, DEFAULT_GRAPH, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When};
 use beam_rdf::history::{self as documents, parse_node};
@@ -24,6 +25,7 @@ const DIFFERENCE_BYTES_MAX: usize = 4 << 20;
 /// The newest transactions after `since` up to `until`.
 pub(super) async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
+    let _permit = exchange.permit(Work::History).await?;
     let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
     let after = match when(exchange, "since")? {
         Some(since) => client.beginning_of(since).await?,
@@ -36,6 +38,7 @@ pub(super) async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 /// The first facts in which the versions `after` and `until` differ.
 pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
+    let _permit = exchange.permit(Work::History).await?;
     let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
     let (after, until) = versions(exchange, &client).await?;
     let mut difference = client.difference(after, until, &subset).await?;
@@ -60,6 +63,7 @@ pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
         caller.may_write(graph)?;
     }
     let _slot = caller.enter()?;
+    let _permit = exchange.permit(Work::History).await?;
     // To overlook `plan` or `graph` would undo more than the caller wants.
     exchange.parameters.only(&["after", "until", "graph", "subject", "plan", "conflicts", "timeout"])?;
     if Limited::new(body, 0).collect().await.is_err() {

@@ -49,13 +49,15 @@ pub struct Options<'a> {
     pub prefixes: &'a [(&'a str, &'a str)],
     /// Prefixes that a message offers if the text uses one without a declaration.
     pub suggestions: &'a [(&'a str, &'a str)],
+    /// The names of variables that the caller binds, as SHACL does `$this`. They have one value in each group.
+    pub pre_bound: &'a [&'a str],
     /// What is reserved from it is about the memory of the result.
     pub budget: &'a dyn Budget,
 }
 
 impl Default for Options<'_> {
     fn default() -> Self {
-        Options { base: None, prefixes: &[], suggestions: &[], budget: &Unlimited }
+        Options { base: None, prefixes: &[], suggestions: &[], pre_bound: &[], budget: &Unlimited }
     }
 }
 

@@ -180,8 +180,9 @@ impl<'t> Parser<'t> {
             // An expression may use the names of the results before it.
             let is_known =
                 |token: &Token<'t>| self.scope.contains(&token.text[1..]) || selected.contains(&token.text[1..]);
+            let is_pre_bound = |token: &Token<'t>| self.options.pre_bound.contains(&&token.text[1..]);
             let mut needed = used.iter().filter(|variable| !variable.is_guarded).map(|variable| variable.token);
-            if is_grouped && let Some(unknown) = needed.find(|token| !is_known(token)) {
+            if is_grouped && let Some(unknown) = needed.find(|token| !is_known(token) && !is_pre_bound(token)) {
                 return Err(many_values(unknown));
             }
             match (expression, is_known(name)) {
@@ -189,7 +190,7 @@ impl<'t> Parser<'t> {
                     let message = format!("`{}` has a value already: choose another name after AS", short(name.text));
                     return Err(name.wrong(message));
                 }
-                (None, false) if is_grouped => return Err(many_values(*name)),
+                (None, false) if is_grouped && !is_pre_bound(name) => return Err(many_values(*name)),
                 _ => selected.insert(&name.text[1..]),
             };
         }

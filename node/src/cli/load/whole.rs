@@ -1,8 +1,9 @@
 //! A load in one transaction: with `--replace`, and under shapes, which the files must keep as a whole.
 
 use super::found::Found;
-use super::{Args, HOW_TO_SKIP, number_of_pipe};
+use super::{Args, HOW_TO_SKIP, number_of_pipe, report_shapes};
 use crate::cli::plural::count;
+use crate::cli::shapes;
 use crate::load::replace::{Bulk, ReplaceError, add, replace};
 use crate::load::skipped::Skipped;
 use anyhow::{Context, Result, bail};
@@ -10,26 +11,43 @@ use beam_client::{BulkTransaction, Client, ClientError, SHAPES_GRAPH};
 use beam_rdf::read::{Options, ReadError};
 use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term, Version};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 /// How long the cluster may take to say whether it has shapes.
 const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 
-impl Bulk for BulkTransaction {
+/// A transaction that notes the named graphs which it writes.
+struct Noting<'a> {
+    transaction: BulkTransaction,
+    graphs: &'a mut BTreeSet<Term>,
+}
+
+impl Noting<'_> {
+    fn note(&mut self, graph: Option<&Term>) {
+        if let Some(new) = graph.filter(|graph| !self.graphs.contains(graph)) {
+            self.graphs.insert(new.clone());
+        }
+    }
+}
+
+impl Bulk for Noting<'_> {
     type Error = ClientError;
 
     async fn clear(&mut self, graph: Option<Term>) -> Result<(), ClientError> {
-        self.clear_graph(graph.as_ref());
+        self.note(graph.as_ref());
+        self.transaction.clear_graph(graph.as_ref());
         Ok(())
     }
 
     async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
-        BulkTransaction::insert(self, fact, graph).await
+        self.note(graph.as_ref());
+        self.transaction.insert(fact, graph).await
     }
 
     async fn commit(self) -> Result<Version, ClientError> {
-        BulkTransaction::commit(self).await
+        self.transaction.commit().await
     }
 }
 
@@ -68,7 +86,8 @@ pub async fn run(args: &Args, client: &Client, options: &Options, files: &[PathB
         }),
         false => Err(error),
     };
-    let bulk = client.bulk().await?;
+    let mut graphs = BTreeSet::new();
+    let bulk = Noting { transaction: client.bulk().await?, graphs: &mut graphs };
     let loaded = match args.replace {
         true => replace(bulk, options.graph.clone(), files, skip).await,
         false => add(bulk, files, skip).await,
@@ -91,6 +110,9 @@ pub async fn run(args: &Args, client: &Client, options: &Options, files: &[PathB
     let mut found = Found::default();
     for (name, progress) in &progress {
         found.report(client, name, progress).await;
+    }
+    if !graphs.is_empty() {
+        report_shapes(shapes::after_load(client, &graphs).await);
     }
     Ok(facts)
 }

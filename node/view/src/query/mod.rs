@@ -27,7 +27,8 @@ use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
 use crate::storage::{Frequent, Selection, Snapshot, StorageError};
 use beam_engine::{
-    ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, GraphSizes, Graphs, Id, IdSet, Ids, Indexed, Read, centres_of,
+    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, GraphSizes, Graphs, Id, IdSet, Ids, Indexed, Read,
+    centres_of,
 };
 use beam_engine::{FactPage, IdRange, KeyTerms, ListScan, Property, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
@@ -209,8 +210,9 @@ impl Data for ViewData {
         facts::read(self, ids, read)
     }
 
-    fn is_same_at(&self, other: LogIndex, paths: &[u64]) -> bool {
-        paths.iter().all(|path| self.is_unchanged(other, || *path))
+    fn is_same_at(&self, other: LogIndex, paths: &[u64], clears: Clears) -> bool {
+        let last_write = || self.service.shared.history()?.last_write_of(paths, clears);
+        self.at.index == other || last_write().is_some_and(|last| last <= self.at.index.min(other))
     }
 
     fn frequent_objects(&self) -> Vec<[TermId; 2]> {

@@ -23,7 +23,9 @@ impl ViewData {
     pub fn settings(&self) -> Result<QuerySettings> {
         let last = || self.service.settings.0.lock().expect("no holder panics");
         let known = *last();
-        if let Some((_, settings)) = known.filter(|(then, _)| self.is_same_at(*then, &PATHS)) {
+        if let Some((_, settings)) =
+            known.filter(|(then, _)| self.is_same_at(*then, &PATHS, beam_engine::Clears::Count))
+        {
             return Ok(settings);
         }
         let service = &self.service;

@@ -29,8 +29,8 @@ use beam_wire::message::request::{FragmentRequest, TermsRequest, TraverseRequest
 use beam_wire::message::search::ViewSearch;
 use beam_wire::message::view::{
     Served, Span, ViewBlock, ViewCheckpoint, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewEffects, ViewImage,
-    ViewLastWrite, ViewLoad, ViewLoadReply, ViewLookup, ViewMarks, ViewPackedCheckpoint, ViewPlace, ViewPlaces,
-    ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewVerdict, ViewVerdicts, ViewVerify,
+    ViewLastFactWrite, ViewLastWrite, ViewLoad, ViewLoadReply, ViewLookup, ViewMarks, ViewPackedCheckpoint, ViewPlace,
+    ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Range, Space, Version};
@@ -122,6 +122,11 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             let call: Handle<ViewLastWrite> = call.open()?;
             let service = best(instances, call.request.at, |_| true)?;
             service.counted(Box::pin(service.clone().last_write(call))).await
+        }
+        Kind::ViewLastFactWrite => {
+            let call: Handle<ViewLastFactWrite> = call.open()?;
+            let service = best(instances, call.request.0.at, |_| true)?;
+            service.counted(Box::pin(service.clone().last_fact_write(call))).await
         }
         Kind::ViewCount => {
             let call: Handle<ViewCount> = call.open()?;

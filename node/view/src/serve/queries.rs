@@ -19,7 +19,7 @@ use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};
 use beam_wire::message::query::{Estimate, ResultChunk, ViewEstimate};
 use beam_wire::message::request::{FragmentReply, FragmentRequest, ViewEvaluate};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Range, Space};
+use beam_wire::{CallError, Name, Range, Space};
 use futures::future::{FutureExt, maybe_done};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
@@ -104,7 +104,7 @@ impl ViewService {
                 repeatable,
                 schemas: Some(self.schemas.clone()),
                 version: Some(at),
-                ..self.options(limits)
+                ..self.options(limits, asked.tenant.as_ref())
             },
         );
         let is_small = body.content().len() <= inline::TEXT_BYTES_MAX;
@@ -186,7 +186,7 @@ impl ViewService {
         let range = request.options.ranges.is_empty().then_some(range);
         self.wait_for(at, call.deadline).await?;
 
-        let (service, options) = (self.clone(), self.options(limits));
+        let (service, options) = (self.clone(), self.options(limits, request.options.tenant.as_ref()));
         let work = Box::pin(try_fn_stream(move |out| async move {
             let data = ViewData::whole(service, at)?.only(request.spaces(), range, request.fragment.share);
             let mut chunks = execute_fragment(&request, &data, options);
@@ -267,9 +267,9 @@ impl ViewService {
         }
     }
 
-    pub(super) fn options(&self, limits: Limits) -> Options {
+    pub(super) fn options(&self, limits: Limits, tenant: Option<&Name>) -> Options {
         let scratch = ScratchSpace { directory: self.store.directory().into(), budget: self.store.budget().clone() };
-        let limits = Limits { pool: self.pool.clone(), scratch: Some(scratch), ..limits };
+        let limits = Limits { pool: self.pool.for_tenant(tenant), scratch: Some(scratch), ..limits };
         Options { cores: self.cores.clone(), ..Options::new(&self.env, limits) }
     }
 

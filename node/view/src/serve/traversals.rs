@@ -37,7 +37,7 @@ impl ViewService {
                 SPACES.into_iter().all(|space| service.held.contains(space, point)) && !data.frequent().has_object(node)
             };
 
-            execute_traversal(&traversal, &graphs, &data, holds, service.options(Limits::default())).await
+            execute_traversal(&traversal, &graphs, &data, holds, service.options(Limits::default(), None)).await
         });
         self.send_all(&mut call, Slices::new(work.boxed(), is_small, None)).await
     }

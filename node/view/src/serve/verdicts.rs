@@ -3,10 +3,14 @@
 use super::service::ViewService;
 use crate::refusal::Refusal;
 use crate::verdicts::outcomes::Outcome;
+use beam_engine::Clears;
 use beam_wire::command::READS_MAX;
-use beam_wire::message::view::{LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastWrite, ViewVerdict, ViewVerdicts};
+use beam_wire::message::view::{
+    LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastFactWrite, ViewLastWrite, ViewVerdict, ViewVerdicts,
+};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, LogIndex};
+use tokio::time::Instant;
 
 impl ViewService {
     pub(super) async fn verdict(self, mut call: Handle<ViewVerdict>) -> Result<(), CallError> {
@@ -21,18 +25,32 @@ impl ViewService {
     }
 
     pub(super) async fn last_write(self, mut call: Handle<ViewLastWrite>) -> Result<(), CallError> {
-        let ViewLastWrite { at, paths } = &call.request;
+        let last = self.find_last_write(&call.request, Clears::Count, call.deadline).await?;
+        call.reply(&last).await
+    }
+
+    pub(super) async fn last_fact_write(self, mut call: Handle<ViewLastFactWrite>) -> Result<(), CallError> {
+        let last = self.find_last_write(&call.request.0, Clears::AreIgnored, call.deadline).await?;
+        call.reply(&last).await
+    }
+
+    async fn find_last_write(
+        &self,
+        ViewLastWrite { at, paths }: &ViewLastWrite,
+        clears: Clears,
+        deadline: Option<Instant>,
+    ) -> Result<LastWrite, CallError> {
         if paths.len() > READS_MAX {
             return Err(
                 Refusal::TooMany { of: "access paths", count: paths.len() as u64, max: READS_MAX as u64 }.into()
             );
         }
-        self.wait_until_judged(*at, call.deadline).await?;
+        self.wait_until_judged(*at, deadline).await?;
         // It is read before the history, which may go on meanwhile.
         let judged = self.status.reply().applied.max(at.index);
-        let newest = self.shared.history().and_then(|history| paths.iter().map(|path| history.last_write(*path)).max());
+        let newest = self.shared.history().and_then(|history| history.last_write_of(paths, clears));
         let log = self.store.place().and_then(|place| place.log);
-        call.reply(&LastWrite { log, index: newest.unwrap_or(judged), judged }).await
+        Ok(LastWrite { log, index: newest.unwrap_or(judged), judged })
     }
 
     pub(super) async fn verdicts(self, mut call: Handle<ViewVerdicts>) -> Result<(), CallError> {

@@ -1,5 +1,6 @@
 //! The write history: when something was last written.
 
+use beam_engine::Clears;
 use beam_wire::{LogIndex, SetHash};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -65,6 +66,12 @@ impl WriteHistory {
     pub(super) fn last_single_write(&self, hash: u64) -> LogIndex {
         let slot = (hash & (self.slots.len() as u64 - 1)) as usize;
         LogIndex(self.slots[slot].load(Ordering::Acquire))
+    }
+
+    /// The last write of any of some hashes; none without one.
+    pub fn last_write_of(&self, hashes: &[u64], clears: Clears) -> Option<LogIndex> {
+        let last = hashes.iter().map(|hash| self.last_single_write(*hash)).max()?;
+        Some(if clears == Clears::Count { last.max(self.cleared()) } else { last })
     }
 
     /// The number of chunks.

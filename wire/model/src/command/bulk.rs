@@ -7,6 +7,7 @@ use super::{Command, FactRef, Transact, body};
 use crate::BODY_BYTES_MAX;
 use crate::fact::{Fact, GraphPattern};
 use crate::ids::{LogIndex, TransactionId};
+use crate::settings::{ALLOW_WARNINGS, SHAPES_GRAPH};
 use crate::term::{Term, TermError, TermId};
 use bytes::Bytes;
 use foldhash::{HashMap, HashSet};
@@ -213,15 +214,23 @@ impl Part {
 
 impl Part {
     /// The bodies of its entries: one, or several pieces if it is too large for an entry.
+    ///
+    /// A part that names the shapes graph is always in pieces. An api node reads those back before the commit, and so
+    /// learns that the shapes change.
     pub fn into_bodies(self) -> Vec<Bytes> {
         let id = self.id;
+        let has_shapes = self
+            .terms
+            .iter()
+            .any(|term| matches!(term, Term::Iri(iri) if iri == SHAPES_GRAPH || iri == ALLOW_WARNINGS));
         let mut body = Command::Part(self).encode();
-        if body.len() <= BODY_BYTES_MAX {
+        if body.len() <= BODY_BYTES_MAX && !has_shapes {
             return vec![body];
         }
+        let piece_bytes = (body.len() - 1).min(BODY_BYTES_MAX - PIECE_BYTES);
         let mut pieces = Vec::new();
         while !body.is_empty() {
-            let bytes = body.split_to(body.len().min(BODY_BYTES_MAX - PIECE_BYTES));
+            let bytes = body.split_to(body.len().min(piece_bytes));
             pieces.push(Command::Piece(Piece { id, bytes }).encode());
         }
         pieces

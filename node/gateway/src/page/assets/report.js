@@ -30,7 +30,8 @@ export async function showValidation(place, files, signal) {
   try {
     const { text, isTruncated } = await validate(files, signal);
     const rows = resultsOf(isTruncated ? text.slice(0, text.lastIndexOf("\n")) : text);
-    const found = `does not conform: ${isTruncated ? "more than " : ""}${count(rows.length, "result")}`;
+    const results = rows.filter((row) => !row.isDetail);
+    const found = `does not conform: ${isTruncated ? "more than " : ""}${count(results.length, "result")}`;
     const verdict = `The data ${rows.length > 0 || isTruncated ? found : "conforms"}.`;
     fill(place, html("p", { class: "notice" }, verdict), resultsView(rows));
   } catch (error) {
@@ -38,13 +39,17 @@ export async function showValidation(place, files, signal) {
   }
 }
 
+/** The details of a result follow it, and their problems begin with an arrow. */
 function resultsOf(report) {
   const results = new Map();
+  const details = new Set();
   for (const { subject, predicate, object } of parseTriples(report)) {
     const column = COLUMNS.get(predicate.value);
     if (column) results.set(subject.value, { [column]: object, ...results.get(subject.value) });
+    if (predicate.value === `${SH}detail`) details.add(object.value);
   }
-  return [...results.values()];
+  const asDetail = (row) => ({ ...row, isDetail: true, problem: { ...row.problem, value: `↳ ${row.problem?.value}` } });
+  return [...results].map(([node, row]) => (details.has(node) ? asDetail(row) : row));
 }
 
 function resultsView(rows) {

@@ -1,8 +1,8 @@
 //! Turns the patterns in `GRAPH $shapesGraph` into tables, because the shapes need not be in the database.
 
-use super::graph::to_oxrdf;
-use super::parse::Parser;
+use super::Parser;
 use crate::Result;
+use crate::shacl::graph::to_oxrdf;
 use beam_sparql::algebra::{Name, Path, Pattern, TermPattern, TriplePattern, Values};
 use beam_wire::Term;
 use oxrdf::Variable;

@@ -1,0 +1,97 @@
+//! The facts of an ontology, as they are read, and where they came from.
+
+use super::vocabulary::IDS;
+use crate::context::Cx;
+use crate::dataset::Graphs;
+use crate::look_up::{Key, look_up};
+use crate::{Held, Result};
+use beam_wire::{Fact, TermId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The memory of an axiom, with its edges, its rules and its terms.
+const AXIOM_BYTES: usize = 1024;
+
+/// What a schema was read from.
+#[derive(Default)]
+pub struct Provenance {
+    /// All look-ups, also those that found nothing.
+    pub keys: BTreeSet<Key>,
+    /// One axiom of each graph that has some. While it is there, that graph has not been cleared.
+    pub witnesses: BTreeMap<TermId, Fact>,
+}
+
+pub struct Axioms<'a> {
+    cx: Cx<'a>,
+    graphs: &'a Graphs,
+    /// The objects by predicate and subject.
+    facts: BTreeMap<TermId, BTreeMap<TermId, BTreeSet<TermId>>>,
+    pub provenance: Provenance,
+    pub bytes: usize,
+    held: Held,
+}
+
+impl<'a> Axioms<'a> {
+    pub fn new(cx: Cx<'a>, graphs: &'a Graphs) -> Axioms<'a> {
+        let held = cx.memory.hold("the axioms of the ontology");
+        Axioms { cx, graphs, facts: BTreeMap::new(), provenance: Provenance::default(), bytes: 0, held }
+    }
+
+    pub async fn read_predicates(&mut self, predicates: &[TermId], enough: usize) -> Result<()> {
+        self.read(predicates.iter().map(|predicate| [None, Some(*predicate), None]).collect(), enough).await
+    }
+
+    pub async fn read_instances(&mut self, classes: &[TermId], enough: usize) -> Result<()> {
+        self.read(classes.iter().map(|class| [None, Some(IDS.rdf_type), Some(*class)]).collect(), enough).await
+    }
+
+    /// Reads one cell of all lists at a time.
+    pub async fn read_lists(&mut self) -> Result<()> {
+        let heads = [IDS.chain, IDS.intersection, IDS.union].into_iter().flat_map(|predicate| self.pairs(predicate));
+        let mut cells = Vec::from_iter(heads.map(|[_, head]| head));
+        let mut seen = BTreeSet::from([IDS.nil]);
+        while !cells.is_empty() {
+            cells.retain(|cell| seen.insert(*cell));
+            let keys_of = |cell: &TermId| [IDS.first, IDS.rest].map(|predicate| [Some(*cell), Some(predicate), None]);
+            self.read(cells.iter().flat_map(keys_of).collect(), usize::MAX).await?;
+            cells = cells.iter().flat_map(|cell| self.objects(*cell, IDS.rest)).collect();
+        }
+        Ok(())
+    }
+
+    /// Reads the keys that it has not read yet, until it has `enough` facts.
+    async fn read(&mut self, mut keys: Vec<Key>, enough: usize) -> Result<()> {
+        keys.retain(|key| self.provenance.keys.insert(*key));
+        for fact in look_up(self.cx, &keys, self.graphs, enough).await? {
+            self.bytes += AXIOM_BYTES;
+            self.held.resize(self.bytes)?;
+            self.facts.entry(fact.predicate).or_default().entry(fact.subject).or_default().insert(fact.object);
+            self.provenance.witnesses.entry(fact.graph).or_insert(fact);
+            self.cx.work(0).await;
+        }
+        Ok(())
+    }
+
+    /// The subjects and objects of a predicate.
+    pub fn pairs(&self, predicate: TermId) -> impl Iterator<Item = [TermId; 2]> {
+        self.facts.get(&predicate).into_iter().flatten().flat_map(|(s, objects)| objects.iter().map(|o| [*s, *o]))
+    }
+
+    pub fn objects(&self, subject: TermId, predicate: TermId) -> impl Iterator<Item = TermId> {
+        self.facts.get(&predicate).and_then(|subjects| subjects.get(&subject)).into_iter().flatten().copied()
+    }
+
+    pub fn terms(&self) -> BTreeSet<TermId> {
+        self.facts.keys().flat_map(|predicate| self.pairs(*predicate)).flatten().collect()
+    }
+
+    /// The items of a list; none if it is empty or broken.
+    pub fn list(&self, mut cell: TermId) -> Option<Vec<TermId>> {
+        let mut items = Vec::new();
+        let mut seen = BTreeSet::new();
+        while cell != IDS.nil && seen.insert(cell) {
+            items.push(self.objects(cell, IDS.first).next()?);
+            cell = self.objects(cell, IDS.rest).next()?;
+        }
+        (cell == IDS.nil && !items.is_empty()).then_some(items)
+    }
+}

@@ -1,0 +1,281 @@
+//! Reads the shapes that have targets, and all that they refer to. It goes on after an obstacle, to list them all.
+
+mod constraints;
+mod datatypes;
+mod matches;
+mod parameter;
+mod prebinding;
+mod reach;
+mod sparql;
+
+use super::affected::Triggers;
+use super::classes::StatedClasses;
+use super::graph::{ShapesGraph, lexical, obstacle, sh, to_oxrdf};
+use super::model::{Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, Shapes, THIS, Target, VALUE};
+use super::structure::{self, Structure};
+use crate::Result;
+use crate::compile::prepared::Parameterized;
+use crate::meter::Meter;
+use beam_sparql::algebra::{Expression, Name, Path, Pattern, TermPattern, TriplePattern};
+use beam_wire::shacl::SH;
+use beam_wire::{Term, TermId};
+use oxrdf::vocab::{rdf, rdfs};
+use oxrdf::{NamedNode, Variable};
+use parameter::Parameter;
+use std::collections::BTreeMap;
+
+/// How deep paths nest.
+const DEPTH_MAX: usize = 32;
+/// The memory and the work of a constraint, a part of a path, or an item of a list.
+const PART_BYTES: usize = 512;
+const PART_STEPS: usize = 2000;
+const OWL_CLASS: &str = "http://www.w3.org/2002/07/owl#Class";
+const TARGETS: [&str; 5] = ["targetNode", "targetClass", "targetSubjectsOf", "targetObjectsOf", "target"];
+
+/// For how long the verdicts of shapes must hold.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Usage {
+    OneValidation,
+    /// Until the next write, so they must follow from the data alone.
+    Stored,
+}
+
+struct Parser<'g> {
+    graph: &'g ShapesGraph,
+    meter: &'g Meter<'g>,
+    usage: Usage,
+    shapes: Shapes,
+    /// The constraint components that the graph defines.
+    components: Vec<&'g Term>,
+    /// The nodes of the shapes so far, with their names. Those beyond [`Shapes::all`] are still to be read.
+    nodes: Vec<(&'g Term, String)>,
+    positions: BTreeMap<&'g Term, ShapeId>,
+    /// The pattern of each condition so far, by its text.
+    filters: BTreeMap<String, PatternId>,
+}
+
+pub fn shapes(graph: &ShapesGraph, usage: Usage, meter: &Meter<'_>) -> Result<Shapes> {
+    let mut parser = Parser {
+        graph,
+        meter,
+        usage,
+        shapes: Shapes::default(),
+        components: components(graph),
+        nodes: Vec::new(),
+        positions: BTreeMap::new(),
+        filters: BTreeMap::new(),
+    };
+    parser.add_pattern(fact(Name::Variable(Variable::new_unchecked(PATH))), &[]);
+    parser.step(rdf::TYPE.into());
+    parser.step(rdfs::SUB_CLASS_OF.into());
+
+    for node in graph.0.keys().filter(|node| !graph.is_on(node, "deactivated")) {
+        meter.spend(PART_STEPS)?;
+        let is_start = |parameter: Parameter<'_>| TARGETS.contains(&parameter.name) || parameter.name == "entailment";
+        if parser.parameters(node).any(is_start) || parser.is_own_target(node) {
+            parser.add_node(node, graph.name(node));
+        }
+    }
+    while let Some((node, name)) = parser.nodes.get(parser.shapes.all.len()).cloned() {
+        let shape = parser.read_shape(node, name)?;
+        parser.shapes.all.push(shape);
+    }
+
+    let mut shapes = parser.shapes;
+    for (shape, why) in structure::analyse(&mut shapes.all) {
+        shapes.obstacles.push(obstacle(&shapes.all[shape].name, why));
+    }
+    shapes.classes = StatedClasses::of(graph);
+    shapes.triggers = Triggers::of(&shapes);
+    Ok(shapes)
+}
+
+/// The constraint components that a graph defines.
+pub fn components(graph: &ShapesGraph) -> Vec<&Term> {
+    let is_component = |node: &&Term| {
+        let is_core = matches!(node, Term::Iri(iri) if iri.starts_with(SH));
+        !is_core
+            && graph.all(node, "parameter").next().is_some()
+            && graph.is_a(node, &[&format!("{SH}ConstraintComponent")])
+    };
+    graph.0.keys().filter(is_component).collect()
+}
+
+impl<'g> Parser<'g> {
+    fn parameters(&self, shape: &'g Term) -> impl Iterator<Item = Parameter<'g>> + use<'g> {
+        let graph = self.graph;
+        let own = graph
+            .0
+            .get(shape)
+            .into_iter()
+            .flatten()
+            .filter_map(|(predicate, values)| Some((predicate.strip_prefix(SH)?, values)));
+        own.flat_map(move |(name, values)| values.iter().map(move |value| Parameter { graph, shape, name, value }))
+    }
+
+    /// Whether a node is both a shape and a class.
+    fn is_own_target(&self, node: &Term) -> bool {
+        let is_shape = self.graph.is_a(node, &[&format!("{SH}NodeShape"), &format!("{SH}PropertyShape")]);
+        is_shape && self.graph.is_a(node, &[rdfs::CLASS.as_str(), OWL_CLASS])
+    }
+
+    /// The position of a shape that the current one refers to.
+    fn shape(&mut self, node: &'g Term) -> Result<ShapeId> {
+        if lexical(node).is_some() {
+            return Err(self.graph.wrong(node, "a literal is no shape"));
+        }
+        if let Some(known) = self.positions.get(node) {
+            return Ok(*known);
+        }
+        let own = self.graph.name(node);
+        let name = if own.starts_with("_:") { self.nodes[self.shapes.all.len()].1.clone() } else { own };
+        Ok(self.add_node(node, name))
+    }
+
+    fn add_node(&mut self, node: &'g Term, name: String) -> ShapeId {
+        self.positions.insert(node, self.nodes.len());
+        self.nodes.push((node, name));
+        self.nodes.len() - 1
+    }
+
+    /// Runs a step. If the shapes are at fault, that becomes an obstacle, and there is no result.
+    fn attempt<T>(&mut self, step: impl FnOnce(&mut Self) -> Result<T>) -> Result<Option<T>> {
+        match step(self) {
+            Err(error) if error.is_mistake() => {
+                self.shapes.obstacles.push(error.to_string());
+                Ok(None)
+            }
+            outcome => outcome.map(Some),
+        }
+    }
+
+    fn read_shape(&mut self, node: &'g Term, name: String) -> Result<Shape> {
+        let graph = self.graph;
+        let mut shape = Shape {
+            node: node.clone(),
+            name,
+            path: None,
+            targets: Vec::new(),
+            constraints: Vec::new(),
+            messages: graph.all(node, "message").cloned().collect(),
+            structure: Structure::default(),
+        };
+        self.pay(1)?;
+        if graph.is_on(node, "deactivated") {
+            return Ok(shape);
+        }
+
+        let path = self.attempt(|this| graph.one(node, "path")?.map(|path| this.path(node, path, 0)).transpose())?;
+        shape.path = path.flatten();
+        shape.targets = self.targets(&shape, node)?;
+        let severity = self.attempt(|_| graph.one(node, "severity"))?.flatten().cloned();
+        let severity = severity.unwrap_or_else(|| sh("Violation"));
+
+        for parameter in self.parameters(node) {
+            self.pay(1)?;
+            if let Some((test, expects)) = self.attempt(|this| this.test(parameter))?.flatten() {
+                let (initial, rest) = parameter.name.split_at(1);
+                let component = sh(&format!("{}{rest}ConstraintComponent", initial.to_uppercase()));
+                shape.constraints.push(Constraint { component, expects, severity: severity.clone(), test });
+            }
+        }
+        self.add_sparql_constraints(&mut shape, &severity)?;
+        Ok(shape)
+    }
+
+    fn targets(&mut self, shape: &Shape, node: &'g Term) -> Result<Vec<Target>> {
+        let mut targets = Vec::from_iter(self.is_own_target(node).then(|| Target::Class(TermId::of(node))));
+        for parameter in self.parameters(node) {
+            targets.extend(self.attempt(|this| this.target(shape, parameter))?.into_iter().flatten());
+        }
+
+        let listed = self.graph.all(node, "targetNode").map(|own| Ok((TermId::of(own), to_oxrdf(own)?)));
+        let listed: BTreeMap<_, _> = listed.collect::<Result<_>>()?;
+        targets.extend((!listed.is_empty()).then_some(Target::Nodes(listed)));
+        Ok(targets)
+    }
+
+    fn target(&mut self, shape: &Shape, parameter: Parameter<'g>) -> Result<Vec<Target>> {
+        Ok(match parameter.name {
+            "targetClass" => vec![Target::Class(parameter.node()?)],
+            "targetSubjectsOf" => vec![Target::Having(self.step(parameter.iri()?), Direction::Forward)],
+            "targetObjectsOf" => vec![Target::Having(self.step(parameter.iri()?), Direction::Backward)],
+            "target" => self.query_targets(shape, parameter)?,
+            "entailment" => return Err(parameter.unsupported()),
+            _ => Vec::new(),
+        })
+    }
+
+    fn path(&mut self, shape: &Term, node: &'g Term, depth: usize) -> Result<Path> {
+        let graph = self.graph;
+        let wrong =
+            || graph.wrong(shape, format!("its sh:path is no path of SHACL, or is nested more than {DEPTH_MAX} deep"));
+        self.pay(1)?;
+        match node {
+            _ if depth > DEPTH_MAX => return Err(wrong()),
+            Term::Iri(iri) => return Ok(Path::Iri(self.step(NamedNode::new_unchecked(iri)))),
+            _ => {}
+        }
+        let mut parts = |items: Vec<&'g Term>| {
+            items.into_iter().map(|item| self.path(shape, item, depth + 1)).collect::<Result<_>>()
+        };
+        if let Some(items) = graph.list(node) {
+            return parts(items).map(Path::Sequence);
+        }
+        if let Some(list) = graph.one(node, "alternativePath")? {
+            return parts(graph.list(list).filter(|items| !items.is_empty()).ok_or_else(wrong)?).map(Path::Alternative);
+        }
+        let operators = [
+            ("inversePath", Path::Reverse as fn(_) -> _),
+            ("zeroOrMorePath", Path::ZeroOrMore),
+            ("oneOrMorePath", Path::OneOrMore),
+            ("zeroOrOnePath", Path::ZeroOrOne),
+        ];
+        let (inner, operator) = operators
+            .iter()
+            .find_map(|(name, operator)| Some((graph.all(node, name).next()?, operator)))
+            .ok_or_else(wrong)?;
+        Ok(operator(self.path(shape, inner, depth + 1)?.into()))
+    }
+
+    fn items(&self, parameter: Parameter<'g>) -> Result<Vec<&'g Term>> {
+        let items = self.graph.list(parameter.value).ok_or_else(|| parameter.must_be("a list, such as ( a b )"))?;
+        self.pay(items.len()).map(|()| items)
+    }
+
+    fn pay(&self, parts: usize) -> Result<()> {
+        self.meter.take(parts.saturating_mul(PART_BYTES))?;
+        self.meter.spend(parts.saturating_mul(PART_STEPS))
+    }
+
+    /// Adds the pattern of a property.
+    fn step(&mut self, property: NamedNode) -> NamedNode {
+        if !self.shapes.properties.contains_key(&property) {
+            let id = TermId::of(&Term::Iri(property.as_str().into()));
+            let pattern = self.add_pattern(fact(Name::Iri(property.clone())), &[]);
+            self.shapes.properties.insert(property.clone(), Property { id, pattern });
+        }
+        property
+    }
+
+    fn add_filter(&mut self, condition: Expression) -> PatternId {
+        let text = condition.to_string();
+        if let Some(known) = self.filters.get(&text) {
+            return *known;
+        }
+        let pattern = self.add_pattern(Pattern::default().filtered(vec![condition]), &[THIS, VALUE]);
+        self.filters.insert(text, pattern);
+        pattern
+    }
+
+    fn add_pattern(&mut self, pattern: Pattern, given: &[&str]) -> PatternId {
+        let given = given.iter().copied().map(Variable::new_unchecked).collect();
+        self.shapes.patterns.push((Parameterized { pattern, given }, self.shapes.all.len()));
+        self.shapes.patterns.len() - 1
+    }
+}
+
+fn fact(predicate: Name) -> Pattern {
+    let [subject, object] = [THIS, VALUE].map(|name| TermPattern::Variable(Variable::new_unchecked(name)));
+    Pattern::Triples(vec![TriplePattern { subject, predicate, object }])
+}

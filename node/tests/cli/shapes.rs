@@ -1,0 +1,48 @@
+//! What the command line says about shapes and axioms.
+
+use crate::Cluster;
+use beam_client::SHAPES_GRAPH;
+use beam_testbed::output::{fails, succeeds};
+
+const PREFIXES: &str = "PREFIX : <urn:x:> PREFIX sh: <http://www.w3.org/ns/shacl#>";
+
+#[test]
+fn a_load_says_which_shapes_and_terms_have_an_effect() {
+    let cluster = Cluster::start();
+    let load = |text: &str, options: &[&str]| {
+        cluster.file("file.ttl", &format!("{PREFIXES} {text} ."));
+        cluster.beam(&[&["load", "file.ttl"], options].concat())
+    };
+    let as_shapes = ["--replace", "--graph", SHAPES_GRAPH];
+    fails(&load(":data sh:shapesGraph :shapes", &[]), 0, &["sh:shapesGraph, which has no effect"]);
+    fails(
+        &load(":S a sh:NodeShape ; sh:class :C", &as_shapes),
+        0,
+        &["0 shapes in force", "no target leads to <urn:x:S>"],
+    );
+
+    let shapes = ":S sh:targetClass :C ; sh:closed 'true' ; sh:rule [] ; <http://datashapes.org/dash#hasValueIn> () ;
+        sh:property [ sh:path :p ; sh:mincount 2 ; sh:minCount 1 ; sh:severity sh:Warning ]";
+    let notes = [
+        "2 shapes in force, 1 with targets",
+        "write sh:minCount",
+        "sh:closed has no",
+        "sh:rule has no",
+        "hasValueIn> has no",
+    ];
+    fails(&load(shapes, &as_shapes), 0, &notes);
+    fails(&cluster.beam(&["validate"]), 0, &notes);
+    fails(&cluster.beam(&["export", "all.nq"]), 0, &["shapes are not in this export"]);
+
+    fails(&load(":x a :C", &[]), 1, &["at least 1"]);
+    succeeds(&cluster.beam(&["config", "set", "allow-shacl-warnings", "true"]));
+    succeeds(&load(":x a :C", &[]));
+    fails(&cluster.beam(&["validate"]), 0, &["lets 1 result pass"]);
+
+    fails(&cluster.beam(&["config", "set", "inference", "owl"]), 0, &["every writer", "ontology-graphs"]);
+    fails(
+        &cluster.beam(&["config", "set", "ontology-graphs", "urn:x:terms"]),
+        0,
+        &["has no facts", "Only the writers of <urn:x:terms>"],
+    );
+}
