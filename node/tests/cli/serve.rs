@@ -99,13 +99,20 @@ fn settings_are_shown_and_changed() {
     assert_eq!(succeeds(&config("get union-default-graph")), "true\n");
     succeeds(&config("set prefix.ex <urn:example:>"));
     succeeds(&config("unset union-default-graph"));
-    assert_eq!(succeeds(&config("list")), "union-default-graph = false\ninference = none\nprefix.ex = urn:example:\n");
+    let defaults = "union-default-graph = false\ninference = none\nontology-graphs = all\nallow-shacl-warnings = false";
+    assert_eq!(succeeds(&config("list")), format!("{defaults}\nprefix.ex = urn:example:\n"));
 
-    fails(&config("set union true"), 2, &["union-default-graph, inference and prefix.NAME"]);
+    fails(&config("set union true"), 2, &["union-default-graph, inference", "prefix.NAME"]);
     fails(&config("set union-default-graph maybe"), 1, &["true or false"]);
     fails(&config("set prefix.ex urn:a>b"), 1, &["urn:a>b"]);
     fails(&config("set union-default-graph true --client writer"), 5, &["admin"]);
-    let settings = json!({ "union-default-graph": false, "inference": "none", "prefix.ex": "urn:example:" });
+    let settings = json!({
+        "union-default-graph": false,
+        "inference": "none",
+        "ontology-graphs": "all",
+        "allow-shacl-warnings": false,
+        "prefix.ex": "urn:example:",
+    });
     assert_eq!(json_of(&home, &["config", "get", "--output", "json"])["settings"], settings);
     succeeds(&config("unset prefix.ex"));
     fails(&config("get prefix.ex"), 1, &["prefix.ex is not set"]);
