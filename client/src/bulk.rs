@@ -51,7 +51,8 @@ pub struct BulkTransaction {
     clears: Vec<GraphPattern>,
     /// All its facts once more, while they are so few that they need no part.
     small: Option<Builder>,
-    /// Its first facts in the shapes graph. They are in no part, because an api node of 0.1.0 takes shapes only in the commit.
+    /// The transaction's facts in the shapes graph, up to [`SHAPES_BYTES`]. They travel in the commit, because an api
+    /// node of 0.1.0 refuses shapes in a part.
     shapes: Builder,
     parts: Parts,
 }

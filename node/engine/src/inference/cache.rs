@@ -30,7 +30,7 @@ const AGE_MAX: Duration = Duration::from_secs(10);
 /// Whether the clear of any graph counts as a write of every access path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Clears {
-    /// It does, as for conflicts.
+    /// A clear counts as such a write, as it does when views judge conflicts.
     Count,
     /// Only inserts and deletes of single facts count.
     AreIgnored,
@@ -152,7 +152,7 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Of some entries, the last one up to the version, and the first one after it.
+    /// Returns the wanted entries that are closest to the query's version: one at or before it, and one after it.
     fn nearest(&self, is_wanted: impl Fn(&Entry) -> bool) -> [Option<Entry>; 2] {
         let entries = lock(&self.shared.entries);
         let wanted = || entries.iter().filter(|entry| entry.at.epoch == self.at.epoch && is_wanted(entry));

@@ -37,7 +37,8 @@ pub struct Ontology {
 }
 
 impl OntologyGraphs {
-    /// Those of the setting, or without it all graphs of data, as far as the caller may read them.
+    /// Returns the graphs that `ontology-graphs` names, or all graphs of data if it names none. Graphs that the caller
+    /// may not read are left out.
     pub async fn read(cx: Cx<'_>) -> Result<OntologyGraphs> {
         let setting = look_up(cx, &[*SETTING], &Graphs::Only(vec![RESERVED.settings]), usize::MAX).await?;
         let names = match setting.is_empty() {
@@ -49,7 +50,10 @@ impl OntologyGraphs {
 
     /// The graphs, if an admin has set a few aside for the ontology. The default graph usually has data, too.
     fn dedicated(&self) -> Option<&[TermId]> {
-        let graphs = self.graphs.listed().filter(|_| !self.setting.is_empty())?;
+        if self.setting.is_empty() {
+            return None;
+        }
+        let graphs = self.graphs.listed()?;
         (graphs.len() <= FEW_READS && !graphs.contains(&TermId::DEFAULT_GRAPH)).then_some(graphs)
     }
 }

@@ -95,7 +95,7 @@ impl Rules {
         while let Some((symbol, wanted)) = open.pop() {
             // A relation with a rule for each class is searched once, and not again for each of its values.
             let has_many_rules = self.symbols[symbol as usize].concluded_by.len() > VALUED_RULES_MAX;
-            let wanted = wanted.filter(|_| !has_many_rules);
+            let wanted = if has_many_rules { None } else { wanted };
             if !seen.insert((symbol, wanted)) {
                 continue;
             }
