@@ -92,6 +92,8 @@ pub struct Client {
     request: Option<Arc<Request>>,
     /// The user for whom this clone writes.
     pub(crate) user: Option<Name>,
+    /// Whether that user may change the shapes.
+    pub(crate) is_user_admin: bool,
 }
 
 pub(crate) struct Inner {
@@ -169,6 +171,7 @@ impl Client {
             ends: None,
             request: None,
             user: None,
+            is_user_admin: false,
         })
     }
 
@@ -190,7 +193,13 @@ impl Client {
     /// The same client for the writes of one user. The [history](Client::history) names that user beside the client's certificate. It
     /// shares the connections.
     pub fn on_behalf_of(&self, user: Name) -> Client {
-        Client { user: Some(user), ..self.clone() }
+        Client { user: Some(user), is_user_admin: false, ..self.clone() }
+    }
+
+    /// As [`Client::on_behalf_of`], for a user who is an admin. If the client is an admin too, its transactions may then change
+    /// a graph that `sh:shapesGraph` names.
+    pub fn on_behalf_of_admin(&self, user: Name) -> Client {
+        Client { is_user_admin: true, ..self.on_behalf_of(user) }
     }
 
     /// A clone for a call that consists of several requests, which share one timeout.

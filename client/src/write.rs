@@ -319,7 +319,7 @@ impl Client {
         wait: impl Fn() -> bool + Send + Sync,
     ) -> Result<TransactReply, ClientError> {
         let sending = self.anywhere(Kind::ApiTransact, Changes::Same(id), |peer, deadline| {
-            let options = TransactOptions { user: self.user.clone() };
+            let options = TransactOptions { user: self.user.clone(), is_user_admin: self.is_user_admin };
             let request = TransactRequest { command: command.clone(), wait: wait(), options };
             Box::pin(copies.send(async move { peer.ask(&request, deadline).await }))
         });

@@ -81,7 +81,8 @@ impl ApiRole {
                 }
                 Kind::ApiTransact => {
                     let mut call = call.open::<TransactRequest>()?;
-                    let sender = sender(call.request.options.user.clone());
+                    let mut sender = sender(call.request.options.user.clone());
+                    sender.is_user_admin |= sender.is_admin && call.request.options.is_user_admin;
                     let reply = Box::pin(transact(&api.writes, &call.request, &sender, deadline)).await?;
                     call.reply(&reply).await
                 }

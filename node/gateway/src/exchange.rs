@@ -8,6 +8,7 @@ use super::monitor::Errors;
 use super::page::Running;
 use super::parameters::Parameters;
 use super::problem::Problem;
+use super::rights::Right;
 use super::share::{Permit, Shares, Work};
 use beam_client::Client;
 use beam_engine::Pool;
@@ -72,6 +73,7 @@ impl Exchange<'_> {
     pub fn client_within(&self, timeout: Duration) -> Client {
         let client = self.cluster.within(timeout);
         match &self.caller.token {
+            Some(token) if self.caller.has(Right::ChangeShapes) => client.on_behalf_of_admin(token.clone()),
             Some(token) => client.on_behalf_of(token.clone()),
             None => client,
         }

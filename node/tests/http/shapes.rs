@@ -78,3 +78,16 @@ fn shapes_that_come_with_data_are_committed_after_it() {
     home.run("load shapes.trig car.ttl").unwrap();
     beam.update("CLEAR ALL").expect(422);
 }
+
+#[test]
+fn only_the_token_of_an_admin_uploads_a_linked_graph_of_shapes() {
+    let home = Home::small();
+    let open = home.dev();
+    let [admin, writer] = ["admin --role admin", "writer --role writer"].map(|arguments| home.token(arguments));
+    let beam = home.gateway("--tokens tokens.json");
+    open.put(GRAPH, "<urn:cars> <http://www.w3.org/ns/shacl#shapesGraph> <urn:rules> .").expect(201);
+
+    beam.put("graph=urn:rules", SHAPES).bearer_auth(&writer).refused(403, "admin");
+    beam.put("graph=urn:rules", SHAPES).bearer_auth(&admin).expect(201);
+    beam.put("graph=urn:cars", "<urn:car> a <urn:Car> ; <urn:price> 10 .").bearer_auth(&writer).expect(422);
+}

@@ -193,6 +193,8 @@ options! {
     pub struct TransactOptions {
         /// The user whom the history names as the writer.
         1 ignorable user: Option<Name>,
+        /// That user may change shapes, if the client may.
+        2 ignorable is_user_admin: bool,
     }
 }
 

@@ -60,7 +60,8 @@ pub(crate) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>,
         Kind::ApiUpdateWith => Translated::to(update_with(decode_request(bytes)?)),
         Kind::ApiTransactFor => {
             let ApiTransactFor { transact: ApiTransact { command, wait }, user } = decode_request(bytes)?;
-            Translated::to(TransactRequest { command, wait, options: TransactOptions { user: Some(user) } })
+            let options = TransactOptions { user: Some(user), ..TransactOptions::default() };
+            Translated::to(TransactRequest { command, wait, options })
         }
         Kind::ApiWatch => {
             let ApiWatch { after } = decode_request(bytes)?;

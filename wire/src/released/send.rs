@@ -64,7 +64,7 @@ fn to_released(request: &Encoded, peer: &Support) -> Result<Option<Translated>, 
         Kind::ApiPlan => plan(request.decode()?, peer)?,
         Kind::ApiModify => update(request.decode()?, peer),
         Kind::ApiTransact if peer.has(Kind::ApiTransactFor) => {
-            let TransactRequest { command, wait, options: TransactOptions { user } } = request.decode()?;
+            let TransactRequest { command, wait, options: TransactOptions { user, .. } } = request.decode()?;
             return Ok(
                 user.map(|user| Translated::to(ApiTransactFor { transact: ApiTransact { command, wait }, user }))
             );

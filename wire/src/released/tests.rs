@@ -100,8 +100,10 @@ fn a_validation_reaches_a_release_as_a_template() {
 
 #[test]
 fn only_ignorable_options_are_left_out() {
-    let transact =
-        |user| Encoded::of(&TransactRequest { command: "c".into(), wait: true, options: TransactOptions { user } });
+    let transact = |user| {
+        let options = TransactOptions { user, ..TransactOptions::default() };
+        Encoded::of(&TransactRequest { command: "c".into(), wait: true, options })
+    };
     let for_user = transact("ann".parse().ok());
     assert_eq!(through_release(&for_user, 3), Some(for_user.clone()));
     assert_eq!(through_release(&for_user, 2), Some(transact(None)));

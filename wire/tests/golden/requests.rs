@@ -54,10 +54,11 @@ pub fn add(samples: &mut Samples) {
         condition,
     };
     request(samples, ApiModify { sparql: "DROP ALL".into(), id: TransactionId::new(at.index, 300), options });
-    request(
-        samples,
-        TransactRequest { command: "c".into(), wait: true, options: TransactOptions { user: "ann".parse().ok() } },
-    );
+    let options = TransactOptions { user: "ann".parse().ok(), is_user_admin: false };
+    let mut transact = TransactRequest { command: "c".into(), wait: true, options };
+    request(samples, transact.clone());
+    transact.options.is_user_admin = true;
+    samples.text(type_name::<TransactRequest>(), "of-admin", hex(&Encoded::of(&transact).bytes()));
 
     let ids = vec![TermId::DEFAULT_GRAPH];
     let traversal = Traversal { graph: ids[0], transitions: Vec::new(), nodes: Vec::new() };

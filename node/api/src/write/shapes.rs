@@ -62,8 +62,7 @@ impl Known {
 }
 
 pub(super) fn linked_shapes_denied() -> CallError {
-    let message = "permission denied: this changes a graph that sh:shapesGraph names. Only an admin may, with `beam load` or \
-                   a SPARQL update. Nothing was changed";
+    let message = "permission denied: only an admin may change a graph that sh:shapesGraph names. Nothing was changed";
     CallError::never(Code::Denied, message)
 }
 
