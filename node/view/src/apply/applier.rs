@@ -131,6 +131,8 @@ pub struct Applier {
     pub(super) progress: Progress,
     /// The large transaction that is being applied: the last entry that was judged.
     pub(super) bulk: Option<BulkApply>,
+    /// That transaction is applied, and the checkpoint that removes its parts is next.
+    pub(super) has_spent_parts: bool,
     /// The large transactions that are written before their commit.
     pub(super) drafts: Drafts,
     /// The pass that completes counters and checksums.
@@ -183,6 +185,7 @@ impl Applier {
             verdicts,
             progress,
             bulk: None,
+            has_spent_parts: false,
             drafts: Drafts::default(),
             sweep: None,
             searched_rows: 0,

@@ -6,6 +6,8 @@
 //! Until the last batch, readers still read the version before: they ignore facts that were inserted since, and still
 //! find those that were deleted. After a restart, the transaction is applied again from its beginning,
 //! which changes nothing that is done already.
+//!
+//! A verdict checkpoint then removes the parts. It is a batch of its own, so that readers of the new version do not wait for it.
 
 use super::applier::{Applied, Applier, ApplyError};
 use super::facts::{CountChanges, write_counts};
@@ -58,9 +60,9 @@ impl BulkApply {
 }
 
 impl Applier {
-    /// Whether a large transaction is being applied.
+    /// Whether a large transaction is being applied, or needs its checkpoint.
     pub fn is_applying(&self) -> bool {
-        self.bulk.is_some()
+        self.bulk.is_some() || self.has_spent_parts
     }
 
     pub(super) fn begin_bulk(&mut self, at: LogIndex, transaction: Box<CommittedBulk>) {
@@ -72,6 +74,9 @@ impl Applier {
 
     /// Applies the next parts of a large transaction. Returns whether there was one.
     pub fn advance(&mut self) -> Result<bool, ApplyError> {
+        if std::mem::take(&mut self.has_spent_parts) {
+            return self.write_checkpoint().map(|_| true);
+        }
         let Some(mut bulk) = self.bulk.take() else { return Ok(false) };
         if let Some(preparation) = bulk.preparation.take()
             && let Some(prepared) = preparation.finish(&bulk.transaction)?
@@ -93,19 +98,21 @@ impl Applier {
             parts.push((at, Box::new(written)));
         }
         let done = bulk.steps.is_empty();
+        let has_parts = !bulk.transaction.parts.is_empty();
         if bulk.writes {
             let clears = self.begin_clears(&bulk);
             self.progress.unsettled.applying = (!done).then_some(at);
             let store = self.store.clone();
             let mut batch = store.batch();
             self.write(&mut batch, &clears, &parts)?;
-            // The checkpoint removes the parts.
-            let checkpoint = done && (!bulk.transaction.parts.is_empty() || self.is_checkpoint_due());
+            let checkpoint = done && !has_parts && self.is_checkpoint_due();
             self.commit(batch, if done { at } else { self.progress.applied }, checkpoint)?;
         } else {
             self.update_checksums();
         }
-        if !done {
+        if done {
+            self.has_spent_parts = has_parts && self.can_checkpoint();
+        } else {
             self.bulk = Some(bulk);
         }
         self.share_history();

@@ -1,6 +1,7 @@
 //! Large transactions that are written while their parts arrive.
 
 use super::*;
+use crate::verdicts::checkpoint;
 use beam_wire::Term;
 use beam_wire::command::{Bulk, Command, PartBuilder};
 
@@ -98,15 +99,23 @@ impl Story {
         (batches == 2, facts)
     }
 
-    /// Returns the number of batches, and the number of facts afterwards.
+    /// Returns the number of batches until the commit can be read, and the number of facts afterwards.
     fn commit_in_batches(mut self, replaces: bool) -> (usize, u64) {
         let Ok(Command::Transact(transact)) = Command::decode(&self.large.body()) else {
             panic!("it is a transaction")
         };
         let clears = Vec::from_iter(replaces.then(|| GraphPattern::Named(TermId::of(&model::term('g', 0)))));
         self.model.add(model::command(Command::Bulk(Bulk { transact, clears, parts: self.parts.clone() })), None);
-        self.applier.begin(&self.rest()).unwrap();
-        let batches = std::iter::from_fn(|| self.applier.advance().unwrap().then_some(())).count();
+        let commit = self.applier.begin(&self.rest()).unwrap().judged;
+        let mut batches = 0;
+        while self.store.progress().applied < commit {
+            assert!(self.applier.advance().unwrap());
+            batches += 1;
+        }
+
+        assert!(checkpoint::has_parts(&self.store.snapshot()), "readers have waited for the checkpoint");
+        assert!(self.applier.advance().unwrap() && !self.applier.is_applying());
+        assert!(!checkpoint::has_parts(&self.store.snapshot()));
         settle(&mut self.applier);
         assert_eq!(scan(&self.store, &self.applier).unwrap(), None);
         let facts = versions(&self.store, Order::Opsg, Lifetimes::LIVE).len() as u64;
