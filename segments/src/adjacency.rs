@@ -13,10 +13,22 @@ pub struct Adjacency {
 impl Adjacency {
     /// The lists of distinct pairs, which are given as two columns.
     pub fn new(keys: &[u32], values: &[u32]) -> Adjacency {
+        Adjacency::unless_stopped(keys, values, || false).expect("nothing stops it")
+    }
+
+    /// The same, but it asks between two passes over the pairs whether it should give up.
+    pub fn unless_stopped(keys: &[u32], values: &[u32], is_stopped: impl Fn() -> bool) -> Option<Adjacency> {
         let ranks = Ranks::new(keys, usize::MAX).expect("any span is allowed");
-        let mut lists = Lists::new(ranks.members(), &ranks.find(keys), values);
+        let numbers = ranks.find(keys);
+        if is_stopped() {
+            return None;
+        }
+        let mut lists = Lists::new(ranks.members(), &numbers, values);
+        if is_stopped() {
+            return None;
+        }
         lists.sort_each();
-        Adjacency { keys: ranks, lists }
+        Some(Adjacency { keys: ranks, lists })
     }
 
     /// Its memory.

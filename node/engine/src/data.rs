@@ -103,9 +103,9 @@ pub trait Data: Send + Sync {
         None
     }
 
-    /// At least the predicates of all facts, wherever [`Data::count`] counts these.
-    fn predicates(&self) -> Vec<TermId> {
-        Vec::new()
+    /// At least the predicates of all facts in some graphs. None if it has no list of about that length.
+    fn predicates(&self, _graphs: &Graphs) -> Option<Vec<TermId>> {
+        None
     }
 
     /// Those of these graphs that have facts, if it finds them without reading the facts. Items are as in [`Data::facts`].

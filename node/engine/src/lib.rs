@@ -88,7 +88,7 @@ pub use output::{CHUNK_BYTES, Event, Summary, execute};
 pub use oxrdf::Variable;
 pub use parse::{Emptied, Query, Request, Text, Update, Written, decode};
 pub use remote::Remote;
-pub use rewrite::{Optimization, check_graph};
+pub use rewrite::{Optimization, check_written_graph};
 pub use rights::{Rights, graph_name};
 pub use search::{TEXT_QUERY, literal_text};
 pub use shacl::{Affected, ScopedShapes, ShapesSummary, Write};

@@ -109,7 +109,7 @@ impl Memory {
         (self.max / FREED_DIVISOR / row_bytes).max(1)
     }
 
-    /// The memory for what only saves time: hash tables, adjacency lists and memos. These differ with the place where a
+    /// The memory for what only saves time: hash tables, the lists of predicate scans, and memos. These differ with the place where a
     /// query runs, so they must take no room from its operators. They stay within [a third](Memory::can_spare) of it.
     pub fn for_shortcuts(&self) -> Arc<Memory> {
         Memory::new(self.max, self.pool.clone())

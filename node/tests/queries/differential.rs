@@ -1,7 +1,7 @@
 //! Clusters give the results of the oracle.
 
-use crate::cluster::Cluster;
-use beam_client::{Scope, Statement};
+use crate::cluster::{Cluster, sorted};
+use beam_client::{Position, Scope, Statement};
 use beam_engine::testing::differential::{compare, difference, iri};
 use beam_engine::testing::{Database, Memory, values};
 use beam_wire::env::Size;
@@ -36,6 +36,55 @@ fn views_with_all_optimizations_give_the_answers_of_the_engine_without_any() {
         cluster.position = before;
         values::compare(&cluster, &old, seed + 300..seed + 340);
     }
+}
+
+#[test]
+fn distinct_terms_are_counted_one_predicate_at_a_time_also_in_graphs_and_at_old_versions() {
+    // Some triples are in two graphs. The new version has lost a predicate, and gained another.
+    let facts = |subjects, lost: &str| -> Dataset {
+        let all = values::dataset(subjects);
+        let kept = all.iter().filter(|quad| quad.predicate != iri(lost)).map(|quad| quad.into_owned());
+        let with_copy = |(number, quad): (usize, Quad)| {
+            let copy = Quad { graph_name: iri(&format!("g{}", number % 2)).into(), ..quad.clone() };
+            [quad, copy].into_iter().take(1 + usize::from(number % 3 > 0))
+        };
+        kept.enumerate().flat_map(with_copy).collect()
+    };
+    let queries = [
+        "SELECT ?p (COUNT(*) AS ?n) (COUNT(DISTINCT ?s) AS ?a) (COUNT(DISTINCT ?o) AS ?b) { ?s ?p ?o } GROUP BY ?p",
+        "SELECT ?p (COUNT(DISTINCT ?p) AS ?a) (COUNT(DISTINCT ?unbound) AS ?b) { ?s ?p ?o } GROUP BY ?p",
+        "SELECT ?p (COUNT(DISTINCT STR(?o)) AS ?a) (COUNT(DISTINCT *) AS ?b) { ?s ?p ?o } GROUP BY ?p",
+        "SELECT ?p ?o (COUNT(DISTINCT ?s) AS ?a) { ?s ?p ?o } GROUP BY ?o ?p",
+        "SELECT ?p (COUNT(DISTINCT ?g) AS ?a) (COUNT(?o) AS ?n) { GRAPH ?g { ?s ?p ?o } } GROUP BY ?p",
+        "SELECT ?g ?p (COUNT(DISTINCT ?o) AS ?a) { GRAPH ?g { ?s ?p ?o } } GROUP BY ?g ?p",
+        "SELECT ?p (COUNT(DISTINCT ?o) AS ?a) { ?s ?p ?s . } GROUP BY ?p",
+        "SELECT (COUNT(DISTINCT ?o) AS ?a) (COUNT(DISTINCT ?b) AS ?c) { ?s ?p ?o OPTIONAL { ?o ?p ?b } }",
+    ];
+    let compare = |cluster: &Cluster, facts: &Dataset| {
+        let mut oracle = Memory::default();
+        oracle.replace(facts);
+        oracle.set_union(cluster.is_union());
+        for query in queries {
+            let [own, expected] =
+                [cluster as &dyn Database, &oracle].map(|from| sorted(from.query(query, None).unwrap().1));
+            assert_eq!(own, expected, "{query}");
+        }
+    };
+
+    let [old, new] = [facts(0..70, "time"), facts(8..80, "kind")];
+    let mut cluster = Cluster::start(1);
+    cluster.replace(&old);
+    let before = cluster.version();
+    cluster.replace(&new);
+    let plan = cluster.analyze(queries[0]);
+    assert!(plan.iter().any(|operator| operator.label.ends_with("# one predicate at a time")), "{plan:#?}");
+    compare(&cluster, &new);
+
+    cluster.position = before;
+    compare(&cluster, &old);
+    cluster.position = Position::Latest;
+    cluster.set_union(true);
+    compare(&cluster, &new);
 }
 
 #[test]

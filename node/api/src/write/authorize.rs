@@ -91,7 +91,7 @@ impl SettingsWrite {
         }
         for graph in inserts.chunk_by(|a, b| a.graph == b.graph).filter_map(|same| same[0].graph) {
             if let Some(Term::Iri(name)) = terms.get(graph as usize) {
-                beam_engine::check_graph(name)?;
+                beam_engine::check_written_graph(name)?;
             }
         }
         let Some(settings) = position(SETTINGS_GRAPH, RESERVED.settings) else { return Ok(SettingsWrite::None) };

@@ -1,8 +1,8 @@
 //! Index nested loop join on adjacency lists: the facts of one predicate in compressed sparse rows, as in graph databases.
 //!
 //! For `?a :knows ?b` with ?a bound, the id of ?a leads to the list of its ?b without reading a page. It is chosen in a view, for a constant
-//! predicate outside of `GRAPH ?g`, once there were enough keys. The view caches the lists for all queries, and they
-//! count as shortcuts of each query that uses them. Recent triples come beside them, and keys that have lost facts
+//! predicate outside of `GRAPH ?g`, once there were enough keys. The view caches the lists for all queries, and
+//! bounds their memory itself. Recent triples come beside them, and keys that have lost facts
 //! are read in another way.
 //!
 //! If the lists of all keys are too large, a *predicate scan* makes those of one batch: a semi-join of the predicate's rows with a bitmap of
@@ -56,7 +56,7 @@ impl Index {
         let (count, index) = indexes.entry(key).or_default();
         if index.is_none() {
             let facts = cx.data.indexed(property(triple, from), count.keys, &cx.options.limits.control)?;
-            *index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from))?;
+            *index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from, 0))?;
         }
         if index.is_none() {
             count.refused_at = count.keys;
@@ -75,7 +75,10 @@ impl Index {
             held.resize(0)?;
             match step {
                 Some(ListScan::Unfinished { bytes }) if cx.shortcuts.can_spare(bytes) => held.resize(bytes)?,
-                Some(ListScan::Finished(facts)) => break Index::hold(cx, facts, from)?,
+                Some(ListScan::Finished(facts)) => {
+                    let own_bytes = facts.adjacency.bytes();
+                    break Index::hold(cx, facts, from, own_bytes)?;
+                }
                 Some(ListScan::Unfinished { .. }) | None => break None,
             }
             cx.work(SCAN_STEP_ROWS).await;
@@ -86,9 +89,9 @@ impl Index {
         Ok(index)
     }
 
-    /// None if the query cannot spare the memory.
-    fn hold(cx: Cx<'_>, mut facts: Indexed, from: usize) -> Result<Option<Arc<Index>>> {
-        let bytes = facts.adjacency.bytes() + CHANGED_KEY_BYTES * (facts.changed.len() + facts.added.len());
+    /// None if the query cannot spare the memory for the corrections, and for the lists as far as they are its own.
+    fn hold(cx: Cx<'_>, mut facts: Indexed, from: usize, own_bytes: usize) -> Result<Option<Arc<Index>>> {
+        let bytes = own_bytes + CHANGED_KEY_BYTES * (facts.changed.len() + facts.added.len());
         if !cx.shortcuts.can_spare(bytes) {
             return Ok(None);
         }

@@ -6,10 +6,12 @@
 
 use super::deferred::by_group;
 use super::distinct::first_rows;
+use super::seen::SeenIds;
 use crate::Result;
 use crate::batch::{Batch, KEY, UNDECIDED, Var, WEIGHT};
 use crate::bits::Bits;
 use crate::context::Cx;
+use crate::expression::Code;
 use crate::ids::{Id, UNBOUND};
 use crate::memory::Held;
 use crate::meter::Meter;
@@ -53,26 +55,46 @@ pub struct State<'a> {
     deferred: Option<Spilled>,
 }
 
-/// For DISTINCT: the values so far, each with the number of its group as [`KEY`], and those that did not fit.
-struct DistinctValues {
-    seen: KeySet,
-    overflow: Overflow,
-    held: Held,
+/// For DISTINCT, the values so far.
+enum DistinctValues {
+    /// Each is there with the number of its group as [`KEY`]. Those that did not fit are in files.
+    InTable {
+        seen: KeySet,
+        overflow: Overflow,
+        held: Held,
+    },
+    OfOneGroup {
+        seen: SeenIds,
+        held: Held,
+    },
+}
+
+impl DistinctValues {
+    fn new(cx: Cx<'_>, aggregation: &Aggregation, keys: &Bits) -> Option<DistinctValues> {
+        let vars = aggregation.distinct.as_ref()?;
+        let held = cx.memory.hold("its groups");
+        let is_one_count = keys.is_empty() && matches!(aggregation.function, Function::Count);
+        if is_one_count
+            && cx.optimizes(Optimization::Kernels)
+            && let [var] = Vec::from_iter(vars.iter())[..]
+            && aggregation.argument.as_ref().is_some_and(|argument| matches!(argument.code, Code::Variable(_)))
+            && let Some(seen) = SeenIds::new(cx, var)
+        {
+            return Some(DistinctValues::OfOneGroup { seen, held });
+        }
+        Some(DistinctValues::InTable { seen: KeySet::new(&vars.with(KEY)), overflow: Overflow::default(), held })
+    }
 }
 
 impl<'a> State<'a> {
     /// What one more row may add to its memory, apart from an accumulator.
     pub const ROW_BYTES: usize = 64 + KeySet::ROW_BYTES;
 
-    pub fn new(cx: Cx<'_>, aggregation: &'a Aggregation) -> State<'a> {
-        let distinct = aggregation.distinct.as_ref().map(|vars| DistinctValues {
-            seen: KeySet::new(&vars.with(KEY)),
-            overflow: Overflow::default(),
-            held: cx.memory.hold("its groups"),
-        });
+    /// `keys` are the variables that tell its groups apart.
+    pub fn new(cx: Cx<'_>, aggregation: &'a Aggregation, keys: &Bits) -> State<'a> {
         State {
             aggregation,
-            distinct,
+            distinct: DistinctValues::new(cx, aggregation, keys),
             counts: Vec::new(),
             ids: Vec::new(),
             values: Vec::new(),
@@ -106,8 +128,15 @@ impl<'a> State<'a> {
     /// Adds rows, each to the group with its number.
     pub async fn add(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
         debug_assert_eq!(groups.len(), batch.len);
-        let Some(DistinctValues { seen, overflow, held }) = &mut self.distinct else {
-            return self.add_all(cx, batch, groups).await;
+        let (seen, overflow, held) = match &mut self.distinct {
+            None => return self.add_all(cx, batch, groups).await,
+            Some(DistinctValues::OfOneGroup { seen, held }) => {
+                if let [count] = &mut self.counts[..] {
+                    *count += seen.count_new(batch) as i128;
+                }
+                return held.resize(seen.bytes());
+            }
+            Some(DistinctValues::InTable { seen, overflow, held }) => (seen, overflow, held),
         };
 
         let values = batch.clone().keep(&self.aggregation.reads()).with(KEY, groups.to_vec());
@@ -131,7 +160,11 @@ impl<'a> State<'a> {
 
     /// After the last row, adds all that is in files.
     pub async fn complete(&mut self, cx: Cx<'_>) -> Result<()> {
-        if let Some(overflow) = self.distinct.take().map(|distinct| distinct.overflow) {
+        let overflow_of = |distinct| match distinct {
+            DistinctValues::InTable { overflow, .. } => Some(overflow),
+            DistinctValues::OfOneGroup { .. } => None,
+        };
+        if let Some(overflow) = self.distinct.take().and_then(overflow_of) {
             self.add_overflow(cx, overflow).await?;
         }
         if self.aggregation.function.extreme().is_some() {

@@ -22,14 +22,19 @@ use std::ops::Range;
 impl Group {
     /// Without keys, there is one group even if there are no rows: the input bindings.
     pub fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, bindings: Batch) -> Rows<'a> {
+        self.run_by(cx, self.keys.clone(), input, bindings)
+    }
+
+    /// The same with some of its keys. The others have one value in all rows.
+    pub(super) fn run_by<'a>(&'a self, cx: Cx<'a>, keys: Bits, input: Rows<'a>, bindings: Batch) -> Rows<'a> {
         let partials: Bits = self.aggregates.iter().filter_map(|aggregation| aggregation.partial).collect();
         let parts = input.map_ok(move |batch| stream::iter(batch.split(&partials)).map(Result::Ok)).try_flatten();
         let input = parts.boxed();
         Box::pin(try_fn_stream(move |out| async move {
             let mut inputs = vec![input];
             while let Some(input) = inputs.pop() {
-                let (mut table, overflow) = self.read(cx, input).await?;
-                if self.keys.is_empty() {
+                let (mut table, overflow) = self.read(cx, &keys, input).await?;
+                if keys.is_empty() {
                     table.groups = bindings.clone();
                 }
                 for first in (0..table.groups.len).step_by(cx.batch_rows) {
@@ -42,8 +47,8 @@ impl Group {
     }
 
     /// Returns the groups that fit into memory, and the rows of the others.
-    async fn read<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>) -> Result<(GroupTable<'a>, Overflow)> {
-        let mut table = GroupTable::new(cx, self);
+    async fn read<'a>(&'a self, cx: Cx<'a>, keys: &Bits, input: Rows<'a>) -> Result<(GroupTable<'a>, Overflow)> {
+        let mut table = GroupTable::new(cx, self, keys);
         let mut overflow = Overflow::default();
         let mut input = in_portions(cx, input, KeySet::ROW_BYTES + self.aggregates.len() * State::ROW_BYTES);
         while let Some(batch) = input.try_next().await? {
@@ -65,11 +70,11 @@ struct GroupTable<'a> {
 }
 
 impl<'a> GroupTable<'a> {
-    fn new(cx: Cx<'_>, group: &'a Group) -> GroupTable<'a> {
+    fn new(cx: Cx<'_>, group: &'a Group, keys: &Bits) -> GroupTable<'a> {
         GroupTable {
-            keys: KeySet::new(&group.keys),
+            keys: KeySet::new(keys),
             groups: Batch::default(),
-            states: group.aggregates.iter().map(|aggregation| State::new(cx, aggregation)).collect(),
+            states: group.aggregates.iter().map(|aggregation| State::new(cx, aggregation, keys)).collect(),
             held: cx.memory.hold("its groups"),
         }
     }

@@ -4,6 +4,7 @@
 
 mod adjacency;
 mod aggregate;
+mod by_predicate;
 mod construct;
 mod deferred;
 mod distinct;
@@ -17,6 +18,7 @@ mod ordered;
 mod parallel;
 mod path;
 mod ranks;
+mod seen;
 mod sort;
 mod subquery;
 mod triple;
@@ -34,6 +36,7 @@ use super::bits::Bits;
 use super::context::Cx;
 use super::plan::{Modifier, Node, Sort};
 use async_fn_stream::try_fn_stream;
+use by_predicate::ByPredicate;
 use futures::TryStreamExt;
 
 /// An order that does not depend on how the rows were found.
@@ -56,6 +59,12 @@ impl Node {
             }
             Node::Modified { number, input, modifier } => {
                 let below = modifier.needs(needed);
+                if let Modifier::Group(group) = modifier
+                    && bindings.is_unit()
+                    && let Some(by_predicate) = ByPredicate::of(cx, group, input)
+                {
+                    return cx.measure(*number, by_predicate.run(cx, below));
+                }
                 let consume = |rows| modifier.run(cx, rows, &bindings, below.clone());
                 cx.measure(*number, input.run_for(cx, modifier, bindings.clone(), &below, consume))
             }

@@ -58,6 +58,15 @@ impl Triple {
         })
     }
 
+    /// The needed values in the facts of the predicate that a row binds. No batch is empty.
+    pub fn scan_predicate<'a>(&'a self, cx: Cx<'a>, key: Batch, needed: &Bits) -> Rows<'a> {
+        let vars = needed & &self.vars().with(WEIGHT);
+        later(async move {
+            cx.note("one predicate at a time");
+            Ok(self.rows_of(cx, pages(cx, self.read(cx, &key)?), vars).into_rows())
+        })
+    }
+
     fn join_by_choice<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits, may_use_lists: bool) -> Rows<'a> {
         later(async move {
             self.record(cx, &batch)?;
@@ -207,7 +216,7 @@ impl Triple {
                 Ok(rows(Batch::of(1).with(var, cx.ids.number([predicate])?), facts).boxed())
             })
         };
-        Ok(Some(stream::iter(cx.data.predicates()).flat_map(of_predicate).boxed()))
+        Ok(cx.data.predicates(&self.graphs).map(|predicates| stream::iter(predicates).flat_map(of_predicate).boxed()))
     }
 
     /// What an api node sends for some rows, and the work of that. If they bind both ends of the pattern, the facts of one end may be

@@ -15,7 +15,7 @@ mod noticed;
 mod special_graphs;
 mod variables;
 
-pub use special_graphs::{check_graph, graphs_meant_by, resolve_dataset};
+pub use special_graphs::{check_written_graph, graphs_meant_by, resolve_dataset};
 pub use variables::in_scope;
 
 pub use algebra::{Rewriter, is_transfer};
@@ -98,6 +98,8 @@ listed! {
         Weights,
         /// MIN, MAX and ORDER BY with LIMIT go through the objects of a predicate in their order, and stop when they have enough rows.
         OrderedScan,
+        /// `?s ?p ?o` is read one predicate at a time if the distinct terms of each are counted, so that only one group is in memory.
+        ByPredicate,
         /// A large join in a view runs on its idle cores, too.
         IdleCores,
         /// CONTAINS, STRSTARTS, STRENDS and REGEX add the candidates of a text index, so that the join can look them up.

@@ -68,6 +68,16 @@ pub fn check_graph(iri: &str) -> Result<()> {
     )))
 }
 
+/// Refuses a special graph as that of a fact in a load or a transaction.
+pub fn check_written_graph(iri: &str) -> Result<()> {
+    if meaning(iri).is_none() {
+        return Ok(());
+    }
+    Err(QueryError::Unsupported(format!(
+        "<{iri:.200}> is a special graph of another store, and can have no facts: give these facts another graph, or none"
+    )))
+}
+
 /// Replaces the special graphs of a dataset. Returns the one that asks for stated facts only, if it was there.
 pub fn resolve_dataset(dataset: &mut Option<Dataset>) -> Result<Option<NamedNode>> {
     let Some(Dataset { default, named }) = dataset else { return Ok(None) };

@@ -15,8 +15,13 @@ fn the_script_shows_each_rewrite() {
     goldenscript::run(&mut script, "src/rewrite/script").unwrap();
     let required = Rewrite::ALL.iter().map(|rewrite| format!("{rewrite:?}"));
     // These need views. `tests/tests/plans/` shows the first three.
-    let in_views =
-        [Optimization::Partitioning, Optimization::OrderedScan, Optimization::IdleCores, Optimization::TextFilters];
+    let in_views = [
+        Optimization::Partitioning,
+        Optimization::OrderedScan,
+        Optimization::IdleCores,
+        Optimization::TextFilters,
+        Optimization::ByPredicate,
+    ];
     let optional = Optimization::ALL
         .iter()
         .filter(|optimization| !in_views.contains(optimization))

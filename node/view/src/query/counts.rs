@@ -63,8 +63,23 @@ fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
     Ok(Some(corrections))
 }
 
-/// After a [count], the predicates that may have facts at the version, ascending.
-pub fn predicates(data: &ViewData) -> Vec<TermId> {
+/// None if the counters of the version are unknown, or if only some named graphs are read, which may have far fewer.
+pub fn predicates_in(data: &ViewData, graphs: &Graphs) -> Option<Vec<TermId>> {
+    let has_corrections = || matches!(data.corrections.get_or_init(|| corrections(data)), Ok(Some(_)));
+    (has_counters(data) && !are_named(graphs) && has_corrections()).then(|| predicates(data))
+}
+
+fn has_counters(data: &ViewData) -> bool {
+    data.snapshot.progress().unsettled.are_counted() && data.has_all_subjects() && data.id_range == ALL_ID_PREFIXES
+}
+
+/// Whether they are a list of named graphs.
+fn are_named(graphs: &Graphs) -> bool {
+    graphs.listed().is_some_and(|listed| !listed.contains(&TermId::DEFAULT_GRAPH))
+}
+
+/// Once the corrections are known, the predicates that may have facts at the version, ascending.
+fn predicates(data: &ViewData) -> Vec<TermId> {
     let mut predicates = BTreeSet::from_iter(data.snapshot.counters().map(|((predicate, _), _)| predicate));
     if let Some(Ok(Some(corrections))) = data.corrections.get() {
         predicates.extend(corrections.keys().map(|(predicate, _)| *predicate));
@@ -82,12 +97,10 @@ pub fn count<'a>(
 ) -> Option<BoxFuture<'a, Result<u64>>> {
     let is_default = graphs.listed() == Some(&[TermId::DEFAULT_GRAPH][..]);
     // Reading the facts of some named graphs takes less time than asking for each predicate.
-    if graphs.listed().is_some_and(|listed| !listed.contains(&TermId::DEFAULT_GRAPH)) && predicate.is_none() {
+    if are_named(graphs) && predicate.is_none() {
         return None;
     }
-    let is_whole =
-        data.snapshot.progress().unsettled.are_counted() && data.has_all_subjects() && data.id_range == ALL_ID_PREFIXES;
-    if !is_whole || !(is_default || is_merged || graphs.listed().is_none()) {
+    if !has_counters(data) || !(is_default || is_merged || graphs.listed().is_none()) {
         return None;
     }
     let corrections = match data.corrections.get_or_init(|| corrections(data)) {

@@ -13,7 +13,7 @@ use super::facts::Reader;
 use super::route::Route;
 use crate::storage::StorageError;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Facts, Id, Indexed, ListScan, Property};
+use beam_engine::{Facts, Id, Indexed, ListScan, MEMORY_BYTES, Property};
 use beam_segments::{Adjacency, Order, Table};
 use beam_wire::command::AccessPath;
 use beam_wire::env::Control;
@@ -31,8 +31,13 @@ type Result<T> = std::result::Result<T, StorageError>;
 const ROWS_PER_KEY: u64 = 128;
 /// The layers that lists do not cover have at most this fraction of their rows.
 const UNCOVERED_ONE_IN: u64 = 256;
-/// Lists are made without a pause, so from at most so many rows.
-const ROWS_MAX: u64 = 1 << 24;
+/// A pass over the rows of new lists cannot be stopped, so they have at most so many.
+const ROWS_MAX: u64 = 1 << 25;
+/// Making lists takes so many times their memory.
+const MAKING_FACTOR: usize = 3;
+/// All [live lists](super::live_lists) may take so many times the memory of the largest, or that of a query if that is more. Lists of
+/// the largest size can then be made beside a full cache.
+const LIVE_FACTOR: usize = 5;
 /// So many changed keys are tolerated, however short the lists are.
 const CHANGED_MIN: u64 = 4;
 
@@ -138,21 +143,26 @@ impl<'a> Lists<'a> {
 
     /// None unless they fit into so many bytes, and are worth making for so many keys, or if the query is stopped.
     fn build(&self, keys: usize, bytes_max: usize, control: &Control) -> Result<Option<Cached>> {
-        let ViewData { numbering, snapshot, at, .. } = self.data;
+        let ViewData { service, numbering, snapshot, at, .. } = self.data;
         let by_layer = self.rows_in(0..numbering.layers.len())?;
         let rows: u64 = by_layer.iter().sum();
         // A predicate has about as many facts in the object space as in the subject space.
         let facts = rows.min(snapshot.count(&self.predicate, false) + snapshot.count(&self.predicate, true));
-        let fits = 8 * facts + u64::from(numbering.ids()) / 4 <= bytes_max as u64;
-        if !fits || rows > ROWS_MAX || !self.is_worth_scan(rows, keys) {
+        let bytes = 8 * facts as usize + numbering.ids() as usize / 4;
+        if bytes > bytes_max || rows > ROWS_MAX || !self.is_worth_scan(rows, keys) {
             return Ok(None);
         }
+        let live_bytes_max = (LIVE_FACTOR * bytes_max).max(MEMORY_BYTES);
+        let Some(memory) = service.lists.reserve(MAKING_FACTOR * bytes, live_bytes_max) else { return Ok(None) };
 
         let leaves_few = |layers: &usize| by_layer[*layers..].iter().sum::<u64>() <= uncovered_max(rows);
         let layers = (1..=by_layer.len()).find(leaves_few).expect("all layers leave nothing");
         let Some([keys, values]) = self.read(0..layers, control)? else { return Ok(None) };
+        let Some(adjacency) = Adjacency::unless_stopped(&keys, &values, || control.is_stopped()) else {
+            return Ok(None);
+        };
         Ok(Some(Cached {
-            adjacency: Arc::new(Adjacency::new(&keys, &values)),
+            adjacency: memory.share(adjacency),
             layers,
             lineage: numbering.layers[layers - 1].lineage,
             rows,

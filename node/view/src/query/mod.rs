@@ -9,6 +9,7 @@ mod facts;
 mod graphs;
 mod indexed;
 mod list;
+mod live_lists;
 mod numbering;
 mod objects;
 mod route;
@@ -19,7 +20,7 @@ mod table;
 mod value_orders;
 
 pub use counts::Counts;
-
+pub use live_lists::LiveLists;
 pub use setting::LastSettings;
 pub use statistics::Statistics;
 
@@ -241,8 +242,8 @@ impl Data for ViewData {
         counts::count(self, ids, predicate, graphs, is_merged)
     }
 
-    fn predicates(&self) -> Vec<TermId> {
-        counts::predicates(self)
+    fn predicates(&self, graphs: &Graphs) -> Option<Vec<TermId>> {
+        counts::predicates_in(self, graphs)
     }
 
     fn graph_sizes<'a>(&'a self, ids: &'a Ids<'a>, graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {

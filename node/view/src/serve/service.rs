@@ -7,7 +7,7 @@ use crate::ViewOptions;
 use crate::bootstrap::shared_scan::SharedScan;
 use crate::error::ViewError;
 use crate::lookup::{LookupError, SharedState};
-use crate::query::{Counts, LastSettings, Statistics};
+use crate::query::{Counts, LastSettings, LiveLists, Statistics};
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
 use crate::storage::{HeldRanges, Store};
@@ -64,6 +64,8 @@ pub struct Parts {
     pub statistics: Statistics,
     /// What queries have counted.
     pub counts: Counts,
+    /// The adjacency lists that they share.
+    pub lists: LiveLists,
     /// The schemas that inference has read.
     pub schemas: beam_engine::Schemas,
     /// The settings of queries.
@@ -101,6 +103,7 @@ impl ViewService {
             pool: Pool::default(),
             statistics: Statistics::default(),
             counts: Counts::default(),
+            lists: LiveLists::default(),
 
             schemas: Default::default(),
             settings: LastSettings::default(),
