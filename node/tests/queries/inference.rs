@@ -1,7 +1,7 @@
 //! Inference in a cluster: recursion, large ontologies, rights, and the cache of schemas.
 
 use crate::cluster::{Cluster, rows, select};
-use beam_client::{GraphSet, Inference, Position, Scope, Statement};
+use beam_client::{Builder, GraphSet, Inference, Position, Scope, Statement, Term};
 use beam_engine::testing::{Database, w3c};
 use beam_wire::env::Sizes;
 use rand::{Rng, rngs::StdRng};
@@ -107,10 +107,27 @@ fn a_large_ontology_takes_neither_the_memory_nor_the_read_set_of_a_request() {
             assert_eq!(attempts.fetch_add(1, std::sync::atomic::Ordering::Relaxed), 0, "it has had a conflict");
             tx.query(&select(":x a ?class")).await?;
             client.update("INSERT DATA { <x:other> a <x:Other> }").await?;
-            tx.insert(["x:x", "x:is", "x:seen"].map(|iri| beam_client::Term::Iri(iri.into())), None)
+            tx.insert(["x:x", "x:is", "x:seen"].map(|iri| Term::Iri(iri.into())), None)
         });
         counting.await.unwrap();
     });
+}
+
+/// The closures of 64 nodes together take several times the memory, so the reasoner asks again with fewer nodes.
+#[test]
+fn many_closures_are_derived_within_the_memory_of_a_few() {
+    let (lists, length) = (66, 100);
+    let list = |l: usize| {
+        let cells = (0..length).map(move |n| format!(":n{l}_{n} :next :n{l}_{} . ", n + 1));
+        format!(":head{l} :in :n{l}_0 . ") + &String::from_iter(cells)
+    };
+    let cluster = inferring(1, &(String::from_iter((0..lists).map(list)) + ":in owl:propertyChainAxiom (:in :next)"));
+
+    let scope = Scope { memory_bytes: Some(2 << 20), ..Scope::default() };
+    let pattern = format!("{{ SELECT (COUNT(*) AS ?n) {{ ?head :in ?cell }} }} FILTER(?n = {})", lists * (length + 1));
+    let query = Statement::new(select(&pattern)).scope(scope);
+    let counting = async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
+    assert_eq!(cluster.runtime.block_on(counting).unwrap().rows.len(), 1);
 }
 
 #[test]
@@ -138,6 +155,12 @@ fn special_names_of_other_stores_are_served_or_refused() {
     }
     let error = cluster.write("CLEAR GRAPH <http://rdf4j.org/schema/rdf4j#nil>").unwrap_err();
     assert!(error.to_string().contains("write <urn:x-arq:DefaultGraph>"), "{error}");
+
+    let mut load = Builder::new();
+    let graph = Term::Iri("http://rdf4j.org/schema/rdf4j#nil".into());
+    load.insert(["x:a", "x:p", "x:b"].map(|iri| Term::Iri(iri.into())), Some(graph)).unwrap();
+    let error = cluster.runtime.block_on(cluster.client.write(load)).unwrap_err();
+    assert!(error.to_string().contains("another graph, or none"), "{error}");
 }
 
 #[test]
@@ -168,15 +191,13 @@ fn an_api_node_reads_the_schema_again_only_when_it_has_changed() {
         let plan = cluster.runtime.block_on(cluster.client.explain_statement(&query, Position::Latest, true)).unwrap();
         plan.operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| traffic.bytes).sum::<u64>()
     };
-    bytes_after(&format!("INSERT DATA {{ GRAPH :terms {{ {axioms} }} }}"));
+    // The data comes first, because so many facts are likely to share a slot of the write history with an axiom.
+    let graphs = String::from_iter((0..4).map(|n| format!("GRAPH :data{n} {{ {data} }} ")));
+    bytes_after(&format!("INSERT DATA {{ GRAPH :terms {{ {axioms} }} {graphs} }}"));
 
     // Each of the four api nodes may have to read it once.
     let kept = (0..4).map(|n| bytes_after(&format!("INSERT DATA {{ :dog{n} a :C7 }}"))).min().unwrap();
-    let after_clear = |_| {
-        bytes_after(&format!("INSERT DATA {{ GRAPH :data {{ {data} }} }}"));
-        bytes_after("DROP GRAPH :data")
-    };
-    let cleared = (0..4).map(after_clear).min().unwrap();
+    let cleared = (0..4).map(|n| bytes_after(&format!("DROP GRAPH :data{n}"))).min().unwrap();
     let read = bytes_after("INSERT DATA { :Dog rdfs:subClassOf :C7 }");
     assert!(10 * kept.max(cleared) < read, "{kept}, {cleared} and {read} bytes");
 }

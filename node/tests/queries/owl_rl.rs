@@ -70,7 +70,7 @@ fn random_ontologies_agree_with_owlrl() {
         return beam_testbed::skip("owlrl", "it is not installed: see tests/clients/install.sh");
     }
     let random = &mut StdRng::seed_from_u64(crate::cluster::seed());
-    let documents = Vec::from_iter((0..ONTOLOGIES).map(|_| document(random)));
+    let documents = Vec::from_iter((0..ONTOLOGIES).map(|number| document(number, random)));
     let turtle = documents.iter().map(|facts| format!("{PREFIXES} {facts}"));
     let closures =
         succeeds(&Command::new(python).args(["-c", include_str!("owl_rl.py")]).args(turtle).output().unwrap());
@@ -96,9 +96,17 @@ fn random_ontologies_agree_with_owlrl() {
     }
 }
 
-fn document(random: &mut StdRng) -> String {
+fn document(number: usize, random: &mut StdRng) -> String {
     let declarations =
         String::from_iter((0..NAMES).map(|n| format!(":C{n} a owl:Class . :p{n} a owl:ObjectProperty . ")));
-    let axioms = String::from_iter((0..7).map(|_| format!("{} . ", AXIOMS.choose(random).unwrap())));
+    let mut axioms = String::from_iter((0..7).map(|_| format!("{} . ", AXIOMS.choose(random).unwrap())));
+    // Many restrictions on one property get other rules than a few.
+    if number % 5 == 4 {
+        for class in 0..10 {
+            let member = [":n% a", ":C% rdfs:subClassOf"].choose(random).unwrap();
+            axioms += &format!(":D{class} a owl:Class . {member} :D{class} . ");
+            axioms += &format!("[ owl:onProperty :p0 ; owl:someValuesFrom :D{class} ] rdfs:subClassOf :C% . ");
+        }
+    }
     declarations + &numbered(&(axioms + &":n% a :C% . :n% :p% :n% . :n% :p% :n% . ".repeat(4)), NAMES, random)
 }

@@ -221,6 +221,16 @@ fn shared_shapes_take_no_exponential_time() {
 }
 
 #[test]
+fn nested_closures_take_no_exponential_time() {
+    // In each round of a closure, the one inside of it would go round the whole ring again.
+    let around = |inner| format!("[ sh:zeroOrMorePath [ sh:alternativePath (:p ({inner} :q)) ] ]");
+    let path = (0..10).fold(":p".to_owned(), |inner, _| around(inner));
+    let ring = String::from_iter((0..20).map(|n| format!(":n{n} :p :n{} . ", (n + 1) % 20)));
+    let cluster = with_shapes(&format!(":S sh:targetNode :n0 ; sh:path {path} ; sh:nodeKind sh:IRI"), &ring);
+    assert_eq!([":n3 :p :n1", ":n2 :p 1"].map(|facts| passes(&cluster, facts)), [true, false]);
+}
+
+#[test]
 fn a_refusal_says_why_a_nested_shape_has_failed() {
     let address = "[ sh:property [ sh:path :zip ; sh:minCount 1 ; sh:message 'needs a zip' ] ]";
     let cluster = with_shapes(
@@ -252,6 +262,8 @@ fn datatypes_with_a_grammar_are_checked() {
     let cases = [
         ("dateTimeStamp", "2020-01-01T00:00:00Z", "2020-01-01T00:00:00"),
         ("dateTimeStamp", "2020-02-29T00:00:00+01:00", "2021-02-29T00:00:00Z"),
+        ("gMonthDay", "--02-29", "--02-30"),
+        ("gMonthDay", "--02-29+01:00", "--04-31"),
         ("hexBinary", "0aFF", "abc"),
         ("base64Binary", "QUJD QQ==", "QR=="),
         ("language", "de-AT", "not a tag"),
@@ -327,6 +339,14 @@ fn each_linked_graph_is_validated_by_itself() {
 }
 
 #[test]
+fn a_link_may_name_the_default_graph_as_rdf4j_does() {
+    let link = format!("<http://rdf4j.org/schema/rdf4j#nil> sh:shapesGraph <{SHAPES_GRAPH}>");
+    let cluster = with_shapes(&format!("{link} . :S sh:targetClass :Car ; sh:class :Asset"), "");
+    let writes = [":car a :Car", ":car a :Car GRAPH :g { :car a :Asset }", "GRAPH :g { :car a :Car }"];
+    assert_eq!(writes.map(|facts| passes(&cluster, facts)), [false, false, true]);
+}
+
+#[test]
 fn shapes_may_be_larger_than_an_entry() {
     let cluster = with_shapes("", ":car a :Car");
     let shapes = || {
@@ -348,28 +368,6 @@ fn shapes_may_be_larger_than_an_entry() {
     assert!(passes(&cluster, ":car a :Asset"));
     cluster.runtime.block_on(cluster.client.write(shapes())).unwrap();
     assert!(!passes(&cluster, ":van a :Car"));
-}
-
-#[test]
-fn writers_of_different_items_do_not_conflict() {
-    let unique = "SELECT $this { $this <x:code> ?code . ?other <x:code> ?code ; a <x:Item> FILTER(?other != $this) }";
-    let shapes = format!(
-        ":S sh:targetSubjectsOf :item ; sh:property [ sh:path :item ; sh:class :Item ; sh:minCount 1 ] .
-         :T sh:targetClass :Item ; sh:sparql [ sh:select '{unique}' ] ; sh:property [ sh:path :in ; sh:node :S ]"
-    );
-    let item = |n: u64| format!(":all :item :i{n} . :i{n} a :Item ; :code {n} ; :in :all . ");
-    let cluster = with_shapes(&shapes, &String::from_iter((100..110).map(item)));
-    assert!(!passes(&cluster, ":twin a :Item ; :code 100"));
-
-    let Position::Exact(before) = cluster.version() else { unreachable!() };
-    let updates = Vec::from_iter((0..16).map(|n| format!("{PREFIXES} INSERT DATA {{ {} }}", item(n))));
-    cluster
-        .runtime
-        .block_on(futures::future::try_join_all(updates.iter().map(|own| cluster.client.update(own))))
-        .unwrap();
-    let Position::Exact(after) = cluster.version() else { unreachable!() };
-    // An api node that does not know the shapes yet appends a write twice, and a few hashes share their slots.
-    assert!(after.index.0 - before.index.0 < 48, "{before} and {after}");
 }
 
 #[test]

@@ -19,12 +19,13 @@ const TARGETS: [&str; 7] = [
     "sh:target [ sh:select 'SELECT ?this { ?this a <x:C%> FILTER NOT EXISTS { ?o <x:p%> ?this } }' ]",
     "sh:target [ sh:select 'SELECT ?this { ?this <x:p%> ?o } ORDER BY ?this LIMIT 1' ]",
 ];
-const PATHS: [&str; 6] = [
+const PATHS: [&str; 7] = [
     ":p%",
     ":p%",
     "[ sh:inversePath (:p% :p%) ]",
     "(:p% [ sh:zeroOrOnePath :p% ])",
     "[ sh:oneOrMorePath :p% ]",
+    "[ sh:oneOrMorePath (:p% [ sh:zeroOrMorePath (:p% [ sh:oneOrMorePath :p% ]) ]) ]",
     "[ sh:alternativePath (:p% [ sh:zeroOrMorePath [ sh:inversePath :p% ] ]) ]",
 ];
 const CONSTRAINTS: [&str; 25] = [

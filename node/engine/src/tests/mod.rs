@@ -4,5 +4,6 @@ mod expressions;
 mod extremes;
 mod paths;
 mod rewrites;
+mod shapes;
 mod stories;
 mod values;
