@@ -192,7 +192,7 @@ impl Client {
                         report(LoadEvent::Committed { loaded, complete: complete.add(number) });
                     }
                     // The cluster works, so the others in flight will end soon, and are counted.
-                    Err(error @ ClientError::Violation(_)) => refused = refused.or(Some(Box::new(error))),
+                    Err(error) if ClientError::is_refusal(&error) => refused = refused.or(Some(Box::new(error))),
                     Err(error) => return Err(LoadError::Write { loaded, error: Box::new(error) }),
                 },
                 Some(reason) = probes.next(), if !probes.is_empty() && !writes.is_empty() => {

@@ -38,10 +38,14 @@ pub fn run(Args { command: Command::Check { at, format, connection } }: Args) ->
             level => eprintln!("The level of inference is {}.", level.name()),
         }
         eprintln!("{}", authors_of_axioms(&settings));
+        let is_limited = !settings.ontology_graphs.is_empty();
+        if is_limited {
+            eprintln!("Axioms in other graphs have no effect, and are not listed.");
+        }
         let prefixes = sparql::known_prefixes(client, position).await?;
         let mut answer = client.query_statement(&Statement::ignored_axioms(), position).await?;
         if print(&mut answer, format, &prefixes).await? == Found::Nothing {
-            eprintln!("No axiom is ignored.");
+            eprintln!("No axiom{} is ignored.", if is_limited { " of the ontology's graphs" } else { "" });
         }
         Ok(())
     }))

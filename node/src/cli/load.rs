@@ -356,7 +356,7 @@ impl<'a> Load<'a> {
         bar.finish_and_clear();
         let mut facts = match loaded {
             Ok(loaded) => loaded.facts,
-            Err(LoadError::Write { loaded, error }) if matches!(*error, ClientError::Violation(_)) => {
+            Err(LoadError::Write { loaded, error }) if error.is_refusal() => {
                 self.journal.save();
                 let kept = count(loaded.facts, "fact");
                 return Err(

@@ -45,4 +45,23 @@ fn a_load_says_which_shapes_and_terms_have_an_effect() {
         0,
         &["has no facts", "Only the writers of <urn:x:terms>"],
     );
+    fails(
+        &cluster.beam(&["inference", "check"]),
+        0,
+        &["other graphs have no effect", "No axiom of the ontology's graphs"],
+    );
+}
+
+#[test]
+fn a_load_that_is_refused_for_a_special_graph_counts_all_that_it_has_committed() {
+    let cluster = Cluster::start();
+    let plain =
+        |numbers: std::ops::Range<u32>| String::from_iter(numbers.map(|n| format!("<urn:s> <urn:p> <urn:o{n}> .\n")));
+    let special = "<urn:s> <urn:p> <urn:o> <http://www.openrdf.org/schema/sesame#nil> .\n";
+    cluster.file("dump.nq", &(plain(0..50) + special + &plain(50..100)));
+    let load = cluster.beam(&["load", "--batch", "10", "dump.nq"]);
+
+    let facts = succeeds(&cluster.beam(&["query", "--format", "csv", "SELECT ?o { ?s ?p ?o }"])).lines().count() - 1;
+    let committed = format!("dump.nq: a batch was refused; the load has committed {facts} facts");
+    fails(&load, 1, &[&committed, "sesame#nil", "another graph, or none"]);
 }

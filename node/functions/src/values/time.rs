@@ -50,7 +50,11 @@ impl Moment {
             "time" => Moment::Time(lexical.parse().ok()?),
             "gYear" => Moment::Year(lexical.parse().ok()?),
             "gYearMonth" => Moment::YearMonth(lexical.parse().ok()?),
-            "gMonthDay" => Moment::MonthDay(lexical.parse().ok()?),
+            "gMonthDay" => {
+                // The library's parser refuses February 29, so the text is read as a date of a leap year.
+                let date: xsd::Date = format!("1972-{}", lexical.strip_prefix("--")?).parse().ok()?;
+                Moment::MonthDay(date.into())
+            }
             "gMonth" => Moment::Month(lexical.parse().ok()?),
             "gDay" => Moment::Day(lexical.parse().ok()?),
             _ => return None,

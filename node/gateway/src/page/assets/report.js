@@ -39,17 +39,21 @@ export async function showValidation(place, files, signal) {
   }
 }
 
-/** The details of a result follow it, and their problems begin with an arrow. */
+/** The details of a result follow it, and their problems begin with an arrow for each level. */
 function resultsOf(report) {
   const results = new Map();
-  const details = new Set();
+  const parents = new Map();
   for (const { subject, predicate, object } of parseTriples(report)) {
     const column = COLUMNS.get(predicate.value);
     if (column) results.set(subject.value, { [column]: object, ...results.get(subject.value) });
-    if (predicate.value === `${SH}detail`) details.add(object.value);
+    if (predicate.value === `${SH}detail`) parents.set(object.value, subject.value);
   }
-  const asDetail = (row) => ({ ...row, isDetail: true, problem: { ...row.problem, value: `↳ ${row.problem?.value}` } });
-  return [...results].map(([node, row]) => (details.has(node) ? asDetail(row) : row));
+  const arrows = (node) => (parents.has(node) ? `↳ ${arrows(parents.get(node))}` : "");
+  const asDetail = (node, row) => {
+    const problem = { ...row.problem, value: `${arrows(node)}${row.problem?.value}` };
+    return { ...row, isDetail: true, problem };
+  };
+  return [...results].map(([node, row]) => (parents.has(node) ? asDetail(node, row) : row));
 }
 
 function resultsView(rows) {
