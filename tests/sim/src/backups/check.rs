@@ -55,7 +55,8 @@ pub fn ends_at_lost_version(logs: &Logs, why: &str) -> bool {
         let (epoch, index) = text.split_once('.')?;
         Some(Version { epoch: Epoch(epoch.parse().ok()?), index: LogIndex(index.parse().ok()?) })
     };
-    named().is_some_and(|version| logs.step(version).is_some() && !logs.must_keep(version))
+    let is_given_up = |version| !logs.must_keep(version) || logs.last_plan_loses(version);
+    named().is_some_and(|version| logs.step(version).is_some() && is_given_up(version))
 }
 
 /// The cluster is healthy, and the clients have ended: the backup must have all, and pass a drill.
@@ -110,6 +111,9 @@ mod tests {
         // The recovery keeps entry 11 without knowing that it was committed.
         let origin = Origin { parent: Epoch(1), kept: LogIndex(11), lost_after: LogIndex(10), is_from_views: false };
         logs.announce(Epoch(7), origin);
+        assert!(is_excused(&logs, "1.11"), "the views of the new epoch are still being restored");
+        assert!(!is_excused(&logs, "1.10"));
+
         logs.add(Epoch(7), LogIndex(12), &[Entry::Skip]).unwrap();
         assert!(is_excused(&logs, "1.11"));
         assert!(!is_excused(&logs, "1.10"), "the plan keeps it");

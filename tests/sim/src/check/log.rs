@@ -106,7 +106,15 @@ impl Logs {
 
     /// Whether the newest epoch must have a version: no plan on the way to it has given the version up.
     pub fn must_keep(&self, version: Version) -> bool {
-        let mut epoch = self.newest();
+        self.keeps(self.newest(), version)
+    }
+
+    /// Whether the last plan has given a version up. Its epoch may not have served an entry yet.
+    pub fn last_plan_loses(&self, version: Version) -> bool {
+        self.announced.last().is_some_and(|epoch| !self.keeps(*epoch, version))
+    }
+
+    fn keeps(&self, mut epoch: Epoch, version: Version) -> bool {
         while epoch != version.epoch {
             match self.origins.get(&epoch) {
                 Some(origin) if version.index <= origin.lost_after => epoch = origin.parent,
