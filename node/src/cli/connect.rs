@@ -37,8 +37,8 @@ pub struct Connection {
     /// Prefer nodes of this datacenter; by default the first one of the topology
     #[arg(long, env = "BEAM_DATACENTER", value_name = "NAME")]
     pub datacenter: Option<Name>,
-    /// Time limit of the command
-    #[arg(long, default_value_t = 30.0, value_name = "SECONDS")]
+    /// Time limit of the command, such as 90s or 2m
+    #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = super::duration::seconds)]
     pub timeout: f64,
 }
 

@@ -17,6 +17,7 @@ mod continuous;
 mod demo;
 mod dev;
 mod diverged;
+mod duration;
 mod erase;
 mod examples;
 mod export;
