@@ -106,6 +106,8 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ApiLoad => call::<api::ApiLoad>,
         Kind::ApiUpdateCounted => call::<api::ApiUpdateCounted>,
         Kind::NodeRevocations => call::<node::NodeRevocations>,
+        Kind::NodeRenewals => call::<node::NodeRenewals>,
+        Kind::NodeOwnRenewal => call::<node::NodeOwnRenewal>,
         Kind::NodeConfig => call::<beam_wire::message::config::NodeConfig>,
         Kind::NodeMetrics => call::<metrics::NodeMetrics>,
         Kind::ApiQueryScoped => call::<scope::ApiQueryScoped>,

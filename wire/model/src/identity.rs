@@ -155,7 +155,7 @@ pub struct IdentityError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages are the documentation")]
 pub enum IdentityFault {
-    #[error("expected {NODE_FORM} or {CLIENT_FORM}")]
+    #[error("expected {NODE_FORM} or {CLIENT_FORM}; <trust domain>/beam/ may precede <cluster>")]
     Form,
     #[error(transparent)]
     Name(#[from] NameError),
@@ -168,7 +168,8 @@ pub enum IdentityFault {
 const NODE_FORM: &str = "spiffe://<cluster>/dc/<dc>/node/<node>/role/<role[.role]>";
 const CLIENT_FORM: &str = "spiffe://<cluster>/client/<name>/role/<reader|writer|admin>";
 
-/// Accepts exactly what `Display` writes, so that each identity has one URI.
+/// Accepts exactly what `Display` writes, and the same below a trust domain: `spiffe://<domain>/beam/<cluster>/…`. The domain is no
+/// part of the identity. `beam-certs` checks it in the handshake.
 impl FromStr for Identity {
     type Err = IdentityError;
 
@@ -179,7 +180,12 @@ impl FromStr for Identity {
 
 fn parse(uri: &str) -> Result<Identity, IdentityFault> {
     let rest = uri.strip_prefix(SCHEME).ok_or(IdentityFault::Form)?;
-    match rest.split('/').collect::<Vec<_>>()[..] {
+    let segments: Vec<&str> = rest.split('/').collect();
+    let from_cluster = match &segments[..] {
+        [domain, "beam", below @ ..] if !domain.is_empty() => below,
+        all => all,
+    };
+    match *from_cluster {
         [cluster, "dc", datacenter, "node", node, "role", roles] => {
             let roles: Vec<Role> = roles.split('.').map(Role::from_str).collect::<Result<_, _>>()?;
             if !roles.is_sorted_by(|a, b| a < b) {
@@ -295,6 +301,7 @@ mod tests {
         ];
         for (identity, uri) in all {
             assert_eq!(identity.to_string(), uri);
+            assert_eq!(uri.replace("//", "//example.org/beam/").parse(), Ok(identity.clone()));
             assert_eq!(uri.parse(), Ok(identity));
         }
     }
@@ -307,6 +314,8 @@ mod tests {
             "http://beam/client/alice/role/writer",
             "spiffe://beam",
             "spiffe://beam/client/alice",
+            "spiffe:///beam/beam/client/alice/role/writer",
+            "spiffe://example.org/other/beam/client/alice/role/writer",
             "spiffe://beam/client/alice/role/writer/",
             "spiffe://beam/dc/va/node/n/role/log?x",
             "spiffe://beam/dc/va/node/n/role/log/more",

@@ -129,6 +129,8 @@ mod tests {
         ViewLastWrite  - - A  - - a
         ViewLastFactWrite - - A - - a
         NodeConfig     - - A  r w a
+        NodeRenewals   L V A  - - a
+        NodeOwnRenewal - - -  r w a
         ApiEvaluate    - - -  r w a
         ApiPlan        - - -  r w a
         ApiModify      - - -  - w a

@@ -36,7 +36,8 @@ pub struct ConfigReport {
     pub unapplied: Option<UnappliedTopology>,
     /// The nodes that do not answer at the addresses that this node has for them, each with the error.
     pub unanswered: Vec<(Name, String)>,
-    /// When the last certificate authority in its `ca.pem` expires.
+    /// When the last certificate authority in its `ca.pem` expires. For an authority other than Beam's own, it is [`Duration::MAX`]
+    /// until the renewal of that authority is overdue.
     pub authority_expiry: Duration,
     /// The certificates of the clients that are connected to it.
     pub clients: Vec<ClientCertificate>,
@@ -60,7 +61,7 @@ pub struct ClientCertificate {
     pub boot: u64,
     /// Whether the certificate has the role admin, as that of a backup's writer has.
     pub is_admin: bool,
-    /// The start of its validity, in Unix time.
+    /// The Unix time from which its lifetime counts: see `beam_certs::Validity`.
     pub not_before: Duration,
     /// When it expires, in Unix time.
     pub not_after: Duration,

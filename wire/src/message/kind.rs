@@ -98,6 +98,9 @@ kinds! {
     NodeSuspects     =  83, 3, Node,                    [Log, View, Api], Some(Admin);
     NodeKinds        = 129, 3, Node,                    [Api],            Some(Admin);
     NodeConfig       = 164, 4, Node,                    [Api],            Some(Reader);
+    // Certificates are public and signed, and only the holder of the key can use one.
+    NodeRenewals     = 184, 4, Node,                    [Log, View, Api], Some(Admin);
+    NodeOwnRenewal   = 185, 4, Node,                    [],               Some(Reader);
 
     ClientClaim      = 128, 3, Client,                  [Api],            None;
 

@@ -44,7 +44,7 @@ pub struct NodeMetricsReply {
     pub roles: Vec<String>,
     /// When it started, in Unix time.
     pub started: Duration,
-    /// The start of the validity of its certificate, in Unix time.
+    /// The Unix time from which the lifetime of its certificate counts: see `beam_certs::Validity`.
     pub not_before: Duration,
     /// When its certificate expires, in Unix time.
     pub not_after: Duration,

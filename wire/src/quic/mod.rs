@@ -66,5 +66,6 @@ pub struct Tls {
 }
 
 /// Checks a certificate that was valid when its connection was opened: its root may not be trusted any more, or it was revoked.
+/// If the peer sent intermediate certificates, their bytes follow those of its own certificate.
 /// The second argument is true if we opened the connection. The error is a reason for people.
 pub type CheckAgain = dyn Fn(&rustls::pki_types::CertificateDer<'_>, bool) -> Result<(), String> + Send + Sync;

@@ -82,6 +82,12 @@ impl Peer {
         &self.support
     }
 
+    /// The certificate of the peer, as [`CheckAgain`](super::CheckAgain) gets it.
+    #[doc(hidden)]
+    pub fn certificate(&self) -> Option<CertificateDer<'static>> {
+        certificate(self.connection()).ok()
+    }
+
     pub(super) fn shared_info(&self) -> &Arc<PeerInfo> {
         &self.info
     }
@@ -226,11 +232,14 @@ pub(super) fn certified(connection: &Connection) -> Result<Certified, Refusal> {
     read_certificate(&certificate(connection)?)
 }
 
-/// The certificate of the peer.
+/// The certificate of the peer, followed by the intermediate certificates that it sent.
 pub(super) fn certificate(connection: &Connection) -> Result<CertificateDer<'static>, Refusal> {
     let identity = connection.peer_identity().ok_or(Refusal::NoCertificate)?;
     let chain = identity.downcast::<Vec<CertificateDer<'static>>>().map_err(|_| Refusal::NoCertificate)?;
-    chain.into_iter().next().ok_or(Refusal::NoCertificate)
+    if chain.is_empty() {
+        return Err(Refusal::NoCertificate);
+    }
+    Ok(chain.iter().flat_map(|one| one.iter().copied()).collect::<Vec<u8>>().into())
 }
 
 fn read_certificate(der: &CertificateDer<'_>) -> Result<Certified, Refusal> {

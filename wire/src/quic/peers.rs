@@ -210,6 +210,13 @@ impl Peers {
         state.nodes.values().filter_map(|same| same.iter().rev().find(usable).cloned()).collect()
     }
 
+    /// All connections of clients.
+    #[doc(hidden)]
+    pub fn clients(&self) -> Vec<Peer> {
+        let is_client = |peer: &&Peer| peer.info().identity.client_role().is_some();
+        self.inner.state().connections.values().filter(is_client).cloned().collect()
+    }
+
     /// The endpoint.
     pub fn endpoint(&self) -> &Endpoint {
         &self.inner.endpoint

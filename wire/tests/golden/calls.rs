@@ -54,6 +54,17 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("none", NodeRevocationsReply { list: String::new() });
             names::<NodeRevocations>(kind)
         }
+        Kind::NodeRenewals => {
+            samples.add("two", NodeRenewals { certificates: vec![vec![0x30, 0], vec![0x30, 1, 5]] });
+            samples.add("one", NodeRenewalsReply { refused: vec!["why".into()] });
+            names::<NodeRenewals>(kind)
+        }
+        Kind::NodeOwnRenewal => {
+            samples.add("key", NodeOwnRenewal { public_key: vec![1, 2, 3] });
+            samples.add("none", NodeOwnRenewalReply { certificate: None });
+            samples.add("some", NodeOwnRenewalReply { certificate: Some(vec![0x30, 0]) });
+            names::<NodeOwnRenewal>(kind)
+        }
         Kind::NodeMetrics => {
             let mut durations = Histogram::default();
             durations.record(Duration::from_millis(62));
