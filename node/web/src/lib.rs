@@ -109,6 +109,18 @@ impl Web {
         Ok(Web { client: client(|builder| builder.no_proxy().dns_resolver(resolver.clone()))?, policy: Some(policy) })
     }
 
+    /// Gets a JSON document from exactly this URL.
+    ///
+    /// # Errors
+    /// Unless a response of the class 200 comes from a place that is allowed. A redirect is an error.
+    pub async fn json(&self, url: &str) -> Result<Response, WebError> {
+        if let Some(policy) = &self.policy {
+            listed(policy, url)?;
+        }
+        let response = Response(self.client.get(url).header(ACCEPT, "application/json, */*;q=0.5").send().await?);
+        if response.0.status().is_success() { Ok(response) } else { Err(response.failure().await) }
+    }
+
     /// Gets an RDF document, or asks a query.
     ///
     /// # Errors

@@ -203,6 +203,10 @@ impl FrameReader {
         Self { stream: stream.into(), buffer: BytesMut::new(), max: FRAME_BYTES_MAX, room: None }
     }
 
+    pub fn is_in_memory(&self) -> bool {
+        matches!(self.stream, Input::Memory(_))
+    }
+
     /// For the calls of a peer.
     pub fn of_requests(stream: impl Into<Input>, budget: Arc<Budget>) -> Self {
         let mut frames = Self::new(stream);

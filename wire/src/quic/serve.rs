@@ -46,6 +46,10 @@ pub trait Service: Send + Sync + 'static {
         Support::of_released(self.hello().format)
     }
 
+    /// Learns of a call that the peer was not permitted to make.
+    #[doc(hidden)]
+    fn denied(&self, _peer: &PeerInfo, _error: &CallError) {}
+
     /// Serves a call that the peer is permitted to make. An error is sent to the caller. The future is dropped if the caller
     /// cancels the call or disconnects, or if the deadline is exceeded.
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>>;
@@ -101,6 +105,18 @@ impl Incoming {
             self.writer.translate = replies;
         }
         Ok(self)
+    }
+
+    /// A copy of the request; none if it is of another kind, or malformed.
+    #[doc(hidden)]
+    pub fn peek<C: Call>(&self) -> Option<C> {
+        (self.kind == C::KIND).then(|| decode_request(&self.request).ok())?
+    }
+
+    /// Whether the caller is a role or a gateway in this process.
+    #[doc(hidden)]
+    pub fn is_from_this_process(&self) -> bool {
+        self.reader.is_in_memory()
     }
 
     /// Decodes the request.
@@ -261,6 +277,9 @@ pub(super) async fn dispatch(
         // The caller aborted the request, and does not wait for an answer.
         Err(e) if e.code == Code::Disconnected => return writer.reset(reason::CANCELLED),
         Err(e) => {
+            if e.code == Code::Denied {
+                service.denied(&peer, &e);
+            }
             reader.stop(reason::MALFORMED);
             return end(&env, writer, Err(e)).await;
         }

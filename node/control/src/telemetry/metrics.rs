@@ -114,6 +114,11 @@ pub fn of_certificate(to: &mut Exposition, certificate: &str, expiry: Duration) 
     to.add("http_certificate_expiry_time_seconds", help, &[("certificate", certificate)], expiry.as_secs());
 }
 
+/// Adds how many requests are missing from the audit file of this process.
+pub fn of_audit(to: &mut Exposition, lost_lines: u64) {
+    to.add("audit_lost_lines_total", "Lines that could not be written to the audit file.", &[], lost_lines);
+}
+
 /// Adds what nodes report.
 pub fn of_nodes(to: &mut Exposition, nodes: &[NodeStatus<NodeMetricsReply>]) {
     for NodeStatus { node, datacenter, status } in nodes {

@@ -2,9 +2,10 @@
 //!
 //! Each node counts the calls that it serves ([`calls`]), and answers `NodeMetrics` with these counters and its state. [`metrics`] names
 //! the figures of such reports, [`prometheus`] writes them as text, and [`activity`] as a document for the cluster page. [`traces`]
-//! exports spans. None of them has facts or the text of a query.
+//! exports spans. None of them has facts or the text of a query. [`audit`] records who has asked what.
 
 pub mod activity;
+pub mod audit;
 pub mod calls;
 pub mod metrics;
 pub mod prometheus;

@@ -166,6 +166,11 @@ impl Span {
         Span { recorded: span.is_recording().then(|| Box::new(span)), context: Some(context) }
     }
 
+    /// The id of its trace. Without an exporter and a parent, it begins the trace `otherwise`.
+    pub fn trace_or(&mut self, otherwise: u128) -> u128 {
+        self.context.get_or_insert(TraceContext { trace: otherwise, span: 0 }).trace
+    }
+
     /// Makes this span the parent of the calls of `work`.
     pub fn within<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
         match self.context {
