@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// Resolves SRV records.
+/// Resolves SRV records and host names.
 pub trait Dns: Send + Sync {
     /// Resolves the SRV records of `name`, with the addresses of each target.
     fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>>;
@@ -13,6 +13,13 @@ pub trait Dns: Send + Sync {
     fn preset(&self, name: &str) -> Option<SrvAnswer> {
         let _ = name;
         None
+    }
+
+    /// Resolves the host name in the address of a node to at least one IP address. It is called for each new connection, and should
+    /// not cache. By default it fails.
+    fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {
+        let _ = name;
+        Box::pin(std::future::ready(Err(HostError::Failed("the resolver does not implement `Dns::host`".into()))))
     }
 }
 
@@ -48,5 +55,17 @@ pub enum DnsError {
     NoSuchName(String),
     /// The DNS server did not answer, or returned an error.
     #[error("DNS query failed: {0}")]
+    Failed(String),
+}
+
+/// A host name has not been resolved.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum HostError {
+    /// The name does not exist, or has no address.
+    #[error("host name not found")]
+    NotFound,
+    /// The DNS server did not answer, or returned an error.
+    #[error("cannot resolve the host name: {0}")]
     Failed(String),
 }

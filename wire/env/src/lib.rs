@@ -27,7 +27,7 @@ pub mod wan;
 mod watched;
 
 pub use control::Control;
-pub use dns::{Dns, DnsError, SrvAnswer, SrvTarget};
+pub use dns::{Dns, DnsError, HostError, SrvAnswer, SrvTarget};
 pub use sizes::{Size, Sizes};
 pub use sockets::{Sockets, UdpSockets};
 #[allow(deprecated, reason = "released programs use the old name")]

@@ -1,15 +1,18 @@
-//! DNS: resolving SRV records.
+//! DNS: resolving SRV records and host names.
 
+mod host;
+
+use super::HostError;
 use crate::topology::{Topology, TopologyDns};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join, join_all};
-use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolveHosts, ResolverConfig};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::net::{DnsError as NetDnsError, NetError};
 use hickory_resolver::proto::op::ResponseCode;
-use hickory_resolver::proto::rr::RData;
+use hickory_resolver::proto::rr::{Name, RData};
 use hickory_resolver::system_conf::read_system_conf;
+use hickory_resolver::{ResolverBuilder, TokioResolver};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,8 +23,9 @@ pub use beam_env::{Dns, DnsError, SrvAnswer, SrvTarget};
 
 /// A resolver that queries DNS servers.
 ///
-/// It has no cache, because a [`crate::quic::Directory`] needs the original TTL, and decides when to query again. It ignores
-/// `/etc/hosts`, where a machine often gives its own name a loopback address that others cannot reach.
+/// It has no cache, because a [`crate::quic::Directory`] needs the original TTL, and decides when to query again. For the
+/// targets of SRV records it ignores `/etc/hosts`, where a machine often gives its own name a loopback address that others cannot
+/// reach. For the host names of a topology, it uses that file and the search domains of the system.
 pub struct Resolver {
     servers: Servers,
     current: Mutex<Option<Current>>,
@@ -42,6 +46,15 @@ enum Servers {
     These(Vec<SocketAddr>),
     /// Read for each query, because they change while a program runs.
     OfSystem(fn() -> Result<Vec<SocketAddr>, ResolverError>),
+}
+
+impl Servers {
+    fn read(&self) -> Result<Vec<SocketAddr>, ResolverError> {
+        match self {
+            Servers::These(servers) => Ok(servers.clone()),
+            Servers::OfSystem(read) => read(),
+        }
+    }
 }
 
 /// The DNS servers that were used last.
@@ -86,15 +99,12 @@ impl Resolver {
 
     /// The servers, and a resolver that asks them.
     fn current(&self) -> Result<(Vec<SocketAddr>, Arc<TokioResolver>), ResolverError> {
-        let servers = match &self.servers {
-            Servers::These(servers) => servers.clone(),
-            Servers::OfSystem(read) => read()?,
-        };
+        let servers = self.servers.read()?;
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(current) = current.as_ref().filter(|current| current.servers == servers) {
             return Ok((servers, current.resolver.clone()));
         }
-        let resolver = Arc::new(build(&servers)?);
+        let resolver = Arc::new(builder(&servers, Vec::new()).build().map_err(|e| ResolverError(e.to_string()))?);
         *current = Some(Current { servers: servers.clone(), resolver: resolver.clone() });
         Ok((servers, resolver))
     }
@@ -191,8 +201,8 @@ impl Resolver {
     }
 }
 
-/// A resolver for these servers.
-fn build(servers: &[SocketAddr]) -> Result<TokioResolver, ResolverError> {
+/// A resolver for these servers and search domains.
+fn builder(servers: &[SocketAddr], search: Vec<Name>) -> ResolverBuilder<TokioRuntimeProvider> {
     let connection = |server: &SocketAddr, mut connection: ConnectionConfig| {
         connection.port = server.port();
         connection
@@ -201,7 +211,7 @@ fn build(servers: &[SocketAddr]) -> Result<TokioResolver, ResolverError> {
         let ways = [ConnectionConfig::udp(), ConnectionConfig::tcp()];
         NameServerConfig::new(server.ip(), true, ways.map(|way| connection(server, way)).into())
     };
-    let config = ResolverConfig::from_parts(None, vec![], servers.iter().map(server).collect());
+    let config = ResolverConfig::from_parts(None, search, servers.iter().map(server).collect());
     let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
     let options = builder.options_mut();
     options.use_hosts_file = ResolveHosts::Never;
@@ -209,7 +219,7 @@ fn build(servers: &[SocketAddr]) -> Result<TokioResolver, ResolverError> {
     // Two attempts of 2 s each tolerate a lost packet, and do not delay a starting node long if a server is down.
     options.timeout = Duration::from_secs(2);
     options.attempts = 2;
-    builder.build().map_err(|e| ResolverError(e.to_string()))
+    builder
 }
 
 fn system_servers() -> Result<Vec<SocketAddr>, ResolverError> {
@@ -224,6 +234,10 @@ impl Dns for Resolver {
 
     fn preset(&self, name: &str) -> Option<SrvAnswer> {
         self.topology.as_ref()?.find(name)
+    }
+
+    fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {
+        self.resolve_host(name).boxed()
     }
 }
 

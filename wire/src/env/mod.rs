@@ -7,6 +7,7 @@ pub use beam_env::Ended;
 #[cfg(feature = "sim")]
 pub use beam_env::sim;
 pub use beam_env::{
-    Control, Dns, DnsError, Env, Size, Sizes, Sockets, SrvAnswer, SrvTarget, Task, TaskExit, Tasks, UdpSockets, Watched,
+    Control, Dns, DnsError, Env, HostError, Size, Sizes, Sockets, SrvAnswer, SrvTarget, Task, TaskExit, Tasks,
+    UdpSockets, Watched,
 };
 pub use beam_env::{sockets, tasks, wan};

@@ -67,7 +67,8 @@ pub struct NodeAddress {
     pub priority: u16,
     /// The share of requests among the nodes of one priority (RFC 2782).
     pub weight: u16,
-    /// Its addresses; not empty, in ascending order.
+    /// Its addresses; not empty, in ascending order. A host name of the topology is a placeholder here, as in
+    /// [`Node::address`](crate::topology::Node::address).
     pub addresses: Vec<SocketAddr>,
 }
 

@@ -1,6 +1,7 @@
 //! The connection pool of an endpoint: opens, accepts, reuses and closes connections, and serves the calls on them.
 
 mod handshake;
+mod hosts;
 mod lifetime;
 mod neighbour;
 mod opened;
@@ -24,6 +25,7 @@ use crate::message::support::Support;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::{FuturesUnordered, StreamExt};
+use hosts::{Fallback, Hosts};
 use opened::{Counted, Opened};
 use outages::Outages;
 use places::{Admission, Place, Places};
@@ -73,7 +75,7 @@ pub struct Target {
     /// place of the log.
     pub role: Option<Role>,
     /// The addresses to try, in this order but alternating between IPv6 and IPv4. The next one is tried when one has failed, or after
-    /// 250 ms.
+    /// 250 ms. The placeholder of a [host name](crate::topology::Address) is resolved for each connection attempt.
     pub addresses: Vec<SocketAddr>,
 }
 
@@ -101,6 +103,7 @@ struct State {
     /// The connections of each node, oldest first.
     nodes: BTreeMap<Name, Vec<Peer>>,
     dials: BTreeMap<DialKey, Dial>,
+    hosts: Hosts,
     /// See [`Peers::report_failures_to`].
     failed_dials: Arc<Watched<()>>,
     /// See [`Peers::log_failures`].
@@ -147,18 +150,32 @@ impl Peers {
     /// returns a connection to an address that the node had before.
     ///
     /// # Errors
-    /// If no node answers there, or another one.
+    /// If no node answers there, or another one; or if its host name cannot be resolved now.
     #[doc(hidden)]
     pub async fn check_address(&self, target: &Target) -> Result<(), CallError> {
-        let any_node = Target { node: None, datacenter: None, role: None, addresses: target.addresses.clone() };
+        let any_node = Target { node: None, datacenter: None, role: None, addresses: self.resolve(target).await? };
         let peer = self.peer(&any_node, Lane::Calls).await?;
         let PeerInfo { identity, remote, .. } = peer.info();
         let other_node = |refusal: Refusal| CallError::elsewhere(Code::Unavailable, format!("{remote}: {refusal}"));
         target.check(identity).map_err(other_node)
     }
 
+    /// The addresses of a target, with the IP addresses that its host names have now.
+    ///
+    /// # Errors
+    /// If a host name cannot be resolved.
+    #[doc(hidden)]
+    pub async fn resolve(&self, target: &Target) -> Result<Vec<SocketAddr>, CallError> {
+        let hosts = self.inner.state().hosts.clone();
+        let resolved = hosts.resolve(&self.inner.env, &target.addresses, Fallback::None).await;
+        match resolved.failures.is_empty() {
+            true => Ok(resolved.addresses),
+            false => Err(CallError::elsewhere(Code::Unavailable, resolved.failures.join("; "))),
+        }
+    }
+
     /// Returns a connection to the target: an existing one, or a new one. Concurrent callers share one connection attempt, which
-    /// takes at most 2 s per address.
+    /// takes at most 2 s per address, and 5 s to resolve a host name.
     ///
     /// # Errors
     /// If no address leads to the target. For 200 ms after a failure, further calls fail immediately with the same error.
@@ -292,9 +309,11 @@ impl Peers {
             let dialled = env.timeout(DIAL_TIMEOUT, self.dial_address(target, lane, address, after)).await;
             (address, dialled.unwrap_or_else(|_| Err(CallError::elsewhere(Code::Unavailable, "timed out"))))
         };
-        let mut failures = Vec::new();
-        let mut denied = true;
-        let mut left = alternating(&target.addresses).into_iter();
+        let hosts = self.inner.state().hosts.clone();
+        let resolved = hosts.resolve(env, &target.addresses, Fallback::LastKnown).await;
+        let mut failures = resolved.failures.clone();
+        let mut denied = !resolved.addresses.is_empty();
+        let mut left = alternating(&resolved.addresses).into_iter();
         // Dropping those that are slower closes their connections.
         let mut dials: FuturesUnordered<_> = left.next().into_iter().map(dial).collect();
         while !dials.is_empty() {
@@ -303,7 +322,7 @@ impl Peers {
                 Ok(Some((_, Ok(peer)))) => return Ok(peer),
                 Ok(Some((address, Err(failure)))) => {
                     denied &= failure.code == Code::Denied;
-                    failures.push(format!("{address}: {failure}"));
+                    failures.push(format!("{}: {failure}", resolved.describe(address)));
                 }
                 Ok(None) | Err(_) => {}
             }
@@ -500,7 +519,8 @@ impl State {
                 self.nodes.get(node)?.iter().rev().filter(itself).find(fits).cloned()
             }
             None => {
-                let there = |peer: &&Peer| target.addresses.contains(&peer.info().remote);
+                let there =
+                    |peer: &&Peer| target.addresses.iter().any(|at| self.hosts.leads_to(*at, peer.info().remote));
                 self.connections.values().rev().filter(there).find(fits).cloned()
             }
         }

@@ -1,16 +1,18 @@
 //! Discovery without a DNS server: a topology has all records of its zone.
 
-use super::{LiveTopology, Topology};
-use crate::env::{Dns, DnsError, SrvAnswer, SrvTarget};
+use super::{LiveTopology, Node, Topology, host_name};
+use crate::env::dns::Resolver;
+use crate::env::{Dns, DnsError, HostError, SrvAnswer, SrvTarget};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 /// A directory that follows the topology does not wait for this to expire.
 const TTL: Duration = Duration::from_secs(300);
 
 /// A resolver that answers from a topology, with the records that `beam topology zone` prints: for programs that have the file,
-/// and never ask a DNS server. [`crate::env::dns::Resolver::with_topology`] asks one as well.
+/// and ask a DNS server only for the host names in it. [`Resolver::with_topology`] asks one for SRV records as well.
 ///
 /// ```
 /// use beam_wire::env::{Dns, Env};
@@ -47,11 +49,11 @@ impl TopologyDns {
         TopologyDns { topology }
     }
 
-    /// The SRV records of `name`, if the topology has any.
+    /// The SRV records of `name`, if the topology has any. A node with a host name has the placeholder of [`Node::address`].
     pub fn find(&self, name: &str) -> Option<SrvAnswer> {
         let topology = self.topology.get();
-        let addresses: BTreeMap<String, _> =
-            topology.address_records().into_iter().map(|record| (record.host, record.address)).collect();
+        let host = |node: &Node| (host_name(&node.name, &node.datacenter, &topology.zone), node.address.ip());
+        let addresses: BTreeMap<String, IpAddr> = topology.nodes.iter().map(host).collect();
         let records = topology.srv_records().into_iter().filter(|record| record.service == name.trim_end_matches('.'));
         let targets = records.map(|record| SrvTarget {
             priority: record.priority,
@@ -72,6 +74,14 @@ impl Dns for TopologyDns {
 
     fn preset(&self, name: &str) -> Option<SrvAnswer> {
         self.find(name)
+    }
+
+    fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {
+        Box::pin(async move {
+            let servers = self.topology.get().dns.servers.clone();
+            let resolver = if servers.is_empty() { Resolver::system() } else { Resolver::new(&servers) };
+            resolver.map_err(|error| HostError::Failed(error.to_string()))?.host(name).await
+        })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Follows `topology.toml` while a process runs, and logs what each change has done.
 
-use super::{LiveTopology, Reloaded, Topology};
+use super::{LiveTopology, Reloaded, Topology, read_text};
 use crate::env::Env;
 use crate::ids::Name;
 use crate::message::config::UnappliedTopology;
@@ -34,7 +34,7 @@ impl TopologyFile {
         loop {
             let is_requested = env.timeout(READ_EVERY, requests.next()).await.is_ok();
             let path = self.path.clone();
-            let content = env.blocking(move || std::fs::read_to_string(path).map_err(|error| error.to_string())).await;
+            let content = env.blocking(move || read_text(&path).map_err(|error| error.to_string())).await;
             let is_new = last.as_ref() == Some(&content) && taken != last;
             if is_requested || is_new {
                 if let Err(why) = self.take_over(&content, is_requested) {

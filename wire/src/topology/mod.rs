@@ -6,14 +6,16 @@
 //!
 //! [`Topology::srv_records`] and [`Topology::address_records`] are the DNS records of the nodes. Running nodes discover each
 //! other by DNS ([`crate::quic::directory`]), so that a view or api node can join without a change of the file. Until DNS names
-//! nodes, those of the file are used ([`TopologyDns`]).
+//! nodes, those of the file are used ([`TopologyDns`]). The file may give a node a host name in place of an IP address ([`Address`]).
 //!
 //! A running process follows changes of the file: [`TopologyFile`] reads it again, and [`LiveTopology`] has the result.
 //!
 //! Not supported: addresses that are only in DNS (each node here has its own), and settings for single nodes.
 
+mod address;
 mod check;
 mod dns;
+mod encoding;
 mod fault;
 mod federation;
 mod file;
@@ -25,7 +27,10 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use address::{Address, InvalidAddress};
 pub use dns::TopologyDns;
+#[doc(hidden)]
+pub use encoding::read_text;
 pub use fault::{Fault, TopologyError};
 pub use federation::{Credential, Federation};
 pub use file::TopologyFile;
@@ -37,7 +42,7 @@ use crate::identity::{Identity, Role};
 use crate::ids::Name;
 use crate::message::view::Served;
 use std::collections::BTreeSet;
-use std::net::SocketAddr;
+use std::net::{Ipv6Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 
@@ -197,22 +202,28 @@ pub struct Node {
     pub roles: Vec<Role>,
     /// The ranges that it holds, if it is a view. A spare has none.
     pub serves: Vec<Served>,
-    /// The address at which clients and other nodes reach it.
+    /// The address at which clients and other nodes reach it. For a host name, this is a placeholder that Beam's own connections
+    /// resolve, and that other sockets cannot use: [`Address::from`] returns the name.
     pub address: SocketAddr,
     /// The listen address, if it differs from `address`: behind a NAT, or on all interfaces.
     pub bind: Option<SocketAddr>,
 }
 
 impl Node {
-    /// The listen address.
+    /// The listen address. A node with a host name listens on all interfaces by default.
     pub fn bind(&self) -> SocketAddr {
-        self.bind.unwrap_or(self.address)
+        self.bind.unwrap_or_else(|| match Address::from(self.address) {
+            Address::Ip(address) => address,
+            Address::Host { port, .. } => (Ipv6Addr::UNSPECIFIED, port).into(),
+        })
     }
 
     /// Whether it can send packets to an address of this kind, from where it listens. Only `[::]` reaches both IPv4 and IPv6.
+    /// A host name may have addresses of either kind, so it counts as reachable.
     pub fn reaches(&self, address: SocketAddr) -> bool {
         let bind = self.bind();
-        bind.is_ipv4() == address.is_ipv4() || (bind.is_ipv6() && bind.ip().is_unspecified())
+        let is_host_name = Address::from(address).host_name().is_some();
+        is_host_name || bind.is_ipv4() == address.is_ipv4() || (bind.is_ipv6() && bind.ip().is_unspecified())
     }
 
     /// Whether it has this role.
@@ -227,14 +238,13 @@ impl Node {
 }
 
 impl Topology {
-    /// Reads a `topology.toml`.
+    /// Reads a `topology.toml`, in UTF-8 or UTF-16.
     ///
     /// # Errors
     /// If the file cannot be read or is invalid.
     pub fn load(path: &Path) -> Result<Topology, TopologyError> {
         let file = path.display().to_string();
-        let text =
-            std::fs::read_to_string(path).map_err(|source| TopologyError::Unreadable { file: file.clone(), source })?;
+        let text = read_text(path).map_err(|source| TopologyError::Unreadable { file: file.clone(), source })?;
         Self::parse(&text, &file)
     }
 

@@ -38,7 +38,6 @@ pub(super) fn parse(text: &str, file: &str) -> Result<Topology, TopologyError> {
 fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
     let cluster = root.required::<Name>("cluster");
     let dns = root.section("dns").map(dns).unwrap_or_default();
-    let zone = if dns.servers.is_empty() { root.optional::<Zone>("zone") } else { root.required::<Zone>("zone") };
     let Datacenters { all: datacenters, witnesses, read_regions } = datacenters(faults, &mut root);
     let log = root.section("log").map(|section| log(faults, section)).unwrap_or_default();
     let verdicts = root.section("verdicts").map(verdicts).unwrap_or_default();
@@ -47,6 +46,10 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
     let federation = root.section("federation").map(super::federation::read).unwrap_or_default();
     let links = links(faults, &mut root, &datacenters);
     let nodes = nodes(faults, &mut root, &datacenters);
+    // Without a zone or host names, the servers would never be asked.
+    let has_host_names = nodes.iter().any(|node| super::Address::from(node.address).host_name().is_some());
+    let needs_zone = !dns.servers.is_empty() && !has_host_names;
+    let zone = if needs_zone { root.required::<Zone>("zone") } else { root.optional::<Zone>("zone") };
     root.end();
 
     let names: Vec<&Name> = datacenters.iter().map(|dc| &dc.value).collect();

@@ -5,7 +5,7 @@
 //! log-va.va.beam.test.          A    127.0.0.1
 //! ```
 
-use super::Topology;
+use super::{Address, Topology};
 use crate::identity::Role;
 use crate::ids::Name;
 use std::net::IpAddr;
@@ -54,13 +54,13 @@ impl Topology {
         self.nodes.iter().flat_map(of_node).collect()
     }
 
-    /// An address record for each node, in the order of the file.
+    /// An address record for each node that has an IP address, in the order of the file.
     pub fn address_records(&self) -> Vec<AddressRecord> {
-        let of_node = |node: &super::Node| AddressRecord {
-            host: host_name(&node.name, &node.datacenter, &self.zone),
-            address: node.address.ip(),
+        let of_node = |node: &super::Node| {
+            let Address::Ip(address) = Address::from(node.address) else { return None };
+            Some(AddressRecord { host: host_name(&node.name, &node.datacenter, &self.zone), address: address.ip() })
         };
-        self.nodes.iter().map(of_node).collect()
+        self.nodes.iter().filter_map(of_node).collect()
     }
 }
 

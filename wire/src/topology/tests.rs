@@ -210,8 +210,8 @@ fn each_fault_is_reported_with_its_position() {
         (with_node("[\"view\"]", "[]"), "t.toml:16:9: a node needs at least one role: log, view or api"),
         (with_node("roles = [\"view\"]\n", ""), "t.toml:13:1: missing key `roles`"),
         (
-            with_node("127.0.0.1:7102", "localhost:1"),
-            "t.toml:17:11: `address`: invalid address \"localhost:1\": write \"192.0.2.7:7101\" or \"[2001:db8::7]:7101\"",
+            with_node("127.0.0.1:7102", "localhost"),
+            "t.toml:17:11: `address`: invalid address \"localhost\": write \"db1.example.org:7101\", \"192.0.2.7:7101\" or \"[2001:db8::7]:7101\"",
         ),
         (
             with_node("127.0.0.1:7102", "127.0.0.1:0"),

@@ -17,12 +17,13 @@ pub use seeds::{Seeds, seeds};
 
 use super::Sizes;
 use super::random::RandomSource;
-use super::{Clock, Dns, DnsError, Env, SrvAnswer, Task, now};
+use super::{Clock, Dns, DnsError, Env, HostError, SrvAnswer, Task, now};
 use crypto::seeded_crypto;
 use futures::future::BoxFuture;
 use net::HostSockets;
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -180,6 +181,7 @@ fn host_env(seed: u64, clock: Clock, host: &str, starts: u64, net: &SimNet, dns:
 #[derive(Default)]
 pub struct SimDns {
     table: Mutex<BTreeMap<String, Result<SrvAnswer, DnsError>>>,
+    hosts: Mutex<BTreeMap<String, Result<Vec<IpAddr>, HostError>>>,
 }
 
 impl SimDns {
@@ -188,7 +190,12 @@ impl SimDns {
         self.table().insert(name.to_owned(), answer);
     }
 
-    /// Removes a name.
+    /// Sets the addresses, or the error, for a host name.
+    pub fn set_host(&self, name: &str, answer: Result<Vec<IpAddr>, HostError>) {
+        self.hosts.lock().expect("no panic while it is locked").insert(name.to_owned(), answer);
+    }
+
+    /// Removes the SRV records of a name.
     pub fn remove(&self, name: &str) {
         self.table().remove(name);
     }
@@ -202,5 +209,10 @@ impl Dns for SimDns {
     fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>> {
         let answer = self.table().get(name).cloned();
         Box::pin(async move { answer.unwrap_or_else(|| Err(DnsError::NoSuchName(name.to_owned()))) })
+    }
+
+    fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {
+        let answer = self.hosts.lock().expect("no panic while it is locked").get(name).cloned();
+        Box::pin(std::future::ready(answer.unwrap_or(Err(HostError::NotFound))))
     }
 }

@@ -119,7 +119,7 @@ impl Peers {
         let info = PeerInfo {
             identity: certified.identity,
             hello: greeting.hello,
-            remote: connection.0.remote_address(),
+            remote: unmapped(connection.0.remote_address()),
             lane: greeting.lane,
             dialled: false,
             not_before: certified.not_before,
@@ -127,6 +127,12 @@ impl Peers {
         };
         Ok(self.admit(connection.keep(), info, support, our_end, Some(counted)))
     }
+}
+
+/// A socket on `[::]` reports IPv4 peers as `::ffff:a.b.c.d`, which would not equal the address at which they are dialled.
+fn unmapped(mut address: SocketAddr) -> SocketAddr {
+    address.set_ip(address.ip().to_canonical());
+    address
 }
 
 /// Reads the frame after a hello. Further bytes in it are left for later versions.

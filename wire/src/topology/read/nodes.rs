@@ -5,9 +5,9 @@ use crate::identity::Role;
 use crate::ids::Name;
 use crate::message::view::Served;
 use crate::space::{Range, Space};
-use crate::topology::Node;
 use crate::topology::fault::Faults;
 use crate::topology::table::{Located, Section, suggest};
+use crate::topology::{Address, Node};
 use crate::{InvalidPartitioning, Partitioning};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -23,7 +23,8 @@ pub(super) fn nodes(faults: &Faults<'_>, root: &mut Section<'_>, datacenters: &[
         if nodes.iter().any(|other| other.name == node.name) {
             faults.add(&span, format!("duplicate node {}", node.name));
         } else if let Some(other) = taken.insert(node.address, node.name.clone()) {
-            faults.add(&span, format!("nodes {other} and {} have the same address {}", node.name, node.address));
+            let address = Address::from(node.address);
+            faults.add(&span, format!("nodes {other} and {} have the same address {address}", node.name));
         } else {
             nodes.push(node);
         }
@@ -112,7 +113,7 @@ fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name]) -> Optio
         datacenter: datacenter?.value,
         roles,
         serves,
-        address: address?.value.0,
+        address: SocketAddr::from(&address?.value),
         bind: bind.map(|bind| bind.value),
     };
     Some(Located { value: node, span })
@@ -164,26 +165,5 @@ impl FromStr for RoleName {
         text.parse()
             .map(RoleName)
             .map_err(|_| format!("unknown role {text:?}{}", suggest(text, &Role::ALL.map(Role::as_str))))
-    }
-}
-
-/// The address at which clients and other nodes reach a node.
-struct Address(SocketAddr);
-
-impl FromStr for Address {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Self, String> {
-        let address: SocketAddr = text
-            .parse()
-            .map_err(|_| format!("invalid address {text:?}: write \"192.0.2.7:7101\" or \"[2001:db8::7]:7101\""))?;
-        if address.port() == 0 {
-            return Err(format!("invalid address {text:?}: port 0 is not reachable"));
-        }
-        if address.ip().is_unspecified() {
-            return Err(format!(
-                "{text:?} is not reachable: set `address` to the address that other nodes use, and `bind` to this one"
-            ));
-        }
-        Ok(Address(address))
     }
 }

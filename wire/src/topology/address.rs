@@ -1,0 +1,193 @@
+//! The address of a node: an IP address or a host name, with a port.
+//!
+//! The public types that carry addresses have fields of the type [`SocketAddr`]. A host name travels in these as a *placeholder*:
+//! an address of `100::/64`, which no network routes (RFC 6666), with a hash of the name. The process remembers the name of each
+//! placeholder that it has made, and [`Peers`](crate::quic::Peers) resolves that name whenever it connects. So a node whose IP
+//! address changes stays the same node for topologies and directories. Placeholders are never stored or sent.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::str::FromStr;
+use std::sync::{PoisonError, RwLock};
+
+/// The first 64 bits of a placeholder.
+const PLACEHOLDER_PREFIX: u128 = 0x100 << 112;
+
+/// The limits of a host name and of its labels, in bytes (RFC 1035, section 2.3.4).
+const NAME_BYTES_MAX: usize = 253;
+const LABEL_BYTES_MAX: usize = 63;
+
+/// The host name of each placeholder. It grows only with the distinct names in the topologies of this process.
+static HOSTS: RwLock<BTreeMap<IpAddr, String>> = RwLock::new(BTreeMap::new());
+
+/// The address at which clients and other nodes reach a node, as `topology.toml` writes it.
+///
+/// It converts to and from the [`SocketAddr`] of [`Node::address`](super::Node::address) without loss, and without asking DNS.
+///
+/// ```
+/// use beam_wire::topology::Address;
+/// use std::net::SocketAddr;
+///
+/// let address: Address = "db1.example.org:7100".parse()?;
+/// let field = SocketAddr::from(&address);
+/// assert_eq!(Address::from(field).to_string(), "db1.example.org:7100");
+/// # Ok::<(), beam_wire::topology::InvalidAddress>(())
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Address {
+    /// An IP address and a port.
+    Ip(SocketAddr),
+    /// A host whose IP addresses are looked up for each connection.
+    Host {
+        /// The name, in lower case. With a trailing dot, search domains are not tried.
+        name: String,
+        /// The UDP port.
+        port: u16,
+    },
+}
+
+/// A text is not the address of a node. The message says what to write.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidAddress(String);
+
+impl Address {
+    /// The host name; none for an IP address.
+    pub fn host_name(&self) -> Option<&str> {
+        match self {
+            Address::Ip(_) => None,
+            Address::Host { name, .. } => Some(name),
+        }
+    }
+
+    /// Whether only this machine reaches it: an address of loopback, or a name of `localhost` (RFC 6761, section 6.3).
+    pub fn is_loopback(&self) -> bool {
+        match self {
+            Address::Ip(address) => address.ip().is_loopback(),
+            Address::Host { name, .. } => name.trim_end_matches('.').rsplit('.').next() == Some("localhost"),
+        }
+    }
+}
+
+impl FromStr for Address {
+    type Err = InvalidAddress;
+
+    fn from_str(text: &str) -> Result<Address, InvalidAddress> {
+        let invalid = |why: &str| InvalidAddress(format!("invalid address {text:?}: {why}"));
+        let address = text.parse().map(Address::Ip).or_else(|_| host_and_port(text).map_err(invalid))?;
+        match address {
+            Address::Ip(ip) if ip.port() == 0 => Err(invalid("port 0 is not reachable")),
+            Address::Host { port: 0, .. } => Err(invalid("port 0 is not reachable")),
+            Address::Ip(ip) if ip.ip().is_unspecified() => Err(InvalidAddress(format!(
+                "{text:?} is not reachable: set `address` to the address that other nodes use, and `bind` to this one"
+            ))),
+            address => Ok(address),
+        }
+    }
+}
+
+fn host_and_port(text: &str) -> Result<Address, &'static str> {
+    const FORMS: &str = "write \"db1.example.org:7101\", \"192.0.2.7:7101\" or \"[2001:db8::7]:7101\"";
+    let (name, port) = text.split_once(':').ok_or(FORMS)?;
+    if port.is_empty() || !port.bytes().all(|byte| byte.is_ascii_digit()) {
+        return Err(FORMS);
+    }
+    let port = port.parse().map_err(|_| "the highest port is 65535")?;
+
+    let relative = name.strip_suffix('.').unwrap_or(name);
+    if relative.len() > NAME_BYTES_MAX || relative.split('.').any(|label| label.len() > LABEL_BYTES_MAX) {
+        return Err("a host name has at most 253 characters, and 63 between two dots");
+    }
+    if !relative.split('.').all(is_label) {
+        return Err("a host name has the letters a to z, digits, `-` and `_`, in parts that single dots separate");
+    }
+    let ends_with_number = relative.rsplit('.').next().is_some_and(|last| last.bytes().all(|b| b.is_ascii_digit()));
+    if ends_with_number {
+        return Err("an IPv4 address has four numbers from 0 to 255, and a host name does not end with a number");
+    }
+    Ok(Address::Host { name: name.to_ascii_lowercase(), port })
+}
+
+/// RFC 1123 has no underscores, but the names of containers do.
+fn is_label(label: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+    !label.is_empty() && !label.starts_with('-') && label.bytes().all(is_allowed)
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Address::Ip(address) => address.fmt(f),
+            Address::Host { name, port } => write!(f, "{name}:{port}"),
+        }
+    }
+}
+
+/// The IP address, or the placeholder of the host name. Equal names have equal placeholders, in every process.
+impl From<&Address> for SocketAddr {
+    fn from(address: &Address) -> SocketAddr {
+        match address {
+            Address::Ip(address) => *address,
+            Address::Host { name, port } => {
+                let hash = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
+                let placeholder = IpAddr::V6(Ipv6Addr::from_bits(PLACEHOLDER_PREFIX | u128::from(hash)));
+                HOSTS.write().unwrap_or_else(PoisonError::into_inner).insert(placeholder, name.clone());
+                SocketAddr::new(placeholder, *port)
+            }
+        }
+    }
+}
+
+/// The host name of a placeholder, or else the IP address itself.
+impl From<SocketAddr> for Address {
+    fn from(address: SocketAddr) -> Address {
+        match HOSTS.read().unwrap_or_else(PoisonError::into_inner).get(&address.ip()) {
+            Some(name) => Address::Host { name: name.clone(), port: address.port() },
+            None => Address::Ip(address),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn field(text: &str) -> SocketAddr {
+        SocketAddr::from(&text.parse::<Address>().unwrap())
+    }
+
+    #[test]
+    fn an_address_survives_the_field_of_a_node() {
+        for text in ["a:1", "log_1.va.svc.cluster.local.:7100", "1a.example:65535", "192.0.2.7:1", "[100::7]:1"] {
+            assert_eq!(Address::from(field(text)).to_string(), text);
+        }
+        assert_eq!(field("DB1.Example.org:1"), field("db1.example.org:1"));
+        assert_eq!(field("db1:1").ip(), field("db1:2").ip(), "both are on one machine");
+        assert_ne!(field("db1:1"), field("db2:1"));
+    }
+
+    #[test]
+    fn a_mistake_is_not_taken_for_a_host_name() {
+        let long = format!("{}:1", "a".repeat(64));
+        let cases = [
+            ("db1", "write \"db1.example.org:7101\""),
+            ("db1:", "write \"db1.example.org:7101\""),
+            ("udp://db1:1", "write \"db1.example.org:7101\""),
+            ("2001:db8::7:7101", "\"[2001:db8::7]:7101\""),
+            ("db1:65536", "the highest port"),
+            ("db1:0", "port 0"),
+            ("192.0.2.300:1", "four numbers"),
+            ("192.0.2:1", "four numbers"),
+            (":1", "a host name has the letters"),
+            ("a..b:1", "a host name has the letters"),
+            ("a b:1", "a host name has the letters"),
+            ("bücher.example:1", "a host name has the letters"),
+            (&long, "63 between two dots"),
+        ];
+        for (text, expected) in cases {
+            let error = text.parse::<Address>().unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}
