@@ -40,6 +40,7 @@ pub const COMMON: &[(&str, &str)] = &[
     ("fn", "http://www.w3.org/2005/xpath-functions#"),
     ("math", "http://www.w3.org/2005/xpath-functions/math#"),
     ("afn", "http://jena.apache.org/ARQ/function#"),
+    ("text", "http://jena.apache.org/text#"),
 ];
 
 /// Prefixes that are known without a declaration, or with which IRIs are written for people. Names are unique.

@@ -24,12 +24,13 @@ const QUERIES: [&str; 12] = [
     "bank,river",
 ];
 /// `@` is the query, and `%` its predicate.
-const PATTERNS: [&str; 7] = [
+const PATTERNS: [&str; 8] = [
     "(?s ?score ?text) text:query (% '@')",
     "GRAPH ?g { (?s ?score ?text) text:query (% '@' 3) }",
     "GRAPH <urn:x-arq:UnionGraph> { (?s ?score) text:query (% '@' 5) }",
     "GRAPH :g1 { VALUES (?p ?lang) { (% 'lang:en*') (% 'lang:none') } (?s ?score ?text) text:query (?p '@' 4 ?lang) . ?s ?p ?text }",
     "(?s ?score ?text ?g ?p) text:query ('@' 7)",
+    "(?s ?score ?text ?g ?p) text:query ('@' 9 'highlight:z:8')",
     "VALUES ?s { :s1 :s2 UNDEF } (?s ?score) text:query (% '@' 2)",
     "?s % ?any FILTER NOT EXISTS { ?s text:query (% '@') }",
 ];
@@ -173,6 +174,23 @@ fn what_is_bound_before_a_search_narrows_it_before_its_limit() {
 }
 
 #[test]
+fn each_hit_is_highlighted_by_the_analyzer_of_its_predicate() {
+    let data = ":a :p 'Rivers'@en--ltr, 'a river'^^:type ; :q 'Rivers'@en, 'by the river'@en .
+        GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:text-index:stemmed> :p }";
+    let mut memory = Memory::default();
+    let facts = memory.update(&format!("{PREFIXES} INSERT DATA {{ {data} }}"), None).unwrap();
+    memory.replace(&facts);
+    let texts =
+        |arguments: &str| rows(&memory, &format!("SELECT ?text {{ (?s ?score ?text) text:query ({arguments}) }}"));
+    assert_eq!(
+        texts(":p :q 'river' 'highlight:'"),
+        ["\"a ↦river↤\" ", "\"by the ↦river↤\"@en ", "\"↦Rivers↤\"@en--ltr "]
+    );
+    assert_eq!(texts(":q 'riv*' 'highlight:s:<b> | e:</b>' 'lang:en' 1").len(), 1);
+    assert_eq!(rows(&memory, "?s text:query (:q 'river' 'highlight:')"), ["<x:a> "]);
+}
+
+#[test]
 fn an_operation_searches_the_index_that_an_earlier_one_has_defined() {
     let define =
         "INSERT DATA { :a :p 'zebra' GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:text-index:words> :p } }";
@@ -191,6 +209,7 @@ fn what_is_not_served_is_an_error() {
         ("?s ?p ?o FILTER(<bif:contains>(?o, 'river'))", "bif:contains"),
         ("?s text:query '(river'", "text:query"),
         ("?s text:query ?unbound", "text:query"),
+        ("?s text:query ('river' 'highlight:z:0')", "`z:0` needs a number above 0"),
     ] {
         let error = Memory::default().query(&select(pattern), None).expect_err(pattern);
         assert!(error.contains(says), "{error}");

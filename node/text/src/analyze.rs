@@ -8,8 +8,8 @@ use frostem::{Algorithm, Stemmer};
 use icu_casemap::CaseMapper;
 use icu_properties::CodePointMapData;
 use icu_properties::props::{GeneralCategory, GeneralCategoryGroup};
-use unicode_normalization::UnicodeNormalization;
-use unicode_normalization::char::decompose_canonical;
+use unicode_normalization::char::{canonical_combining_class, decompose_canonical};
+use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfkc_quick};
 
 /// It changes whenever a text may get other tokens. An index of another version is built again.
 pub const ANALYSIS_VERSION: u32 = 1;
@@ -31,12 +31,17 @@ pub type Language = usize;
 /// Gives `each` the tokens of a literal: a word, perhaps followed by [`STEM`], its language and its stem.
 pub fn tokens(analyzer: Analyzer, text: &str, tag: &str, mut each: impl FnMut(&str)) {
     let language = if analyzer == Analyzer::Stemmed { language(tag) } else { None };
+    tokens_of_folded(analyzer, &folded(text), language, |_, token| each(token));
+}
+
+/// Gives `each` the words of a folded text, which are slices of it, together with their tokens.
+pub fn tokens_of_folded(analyzer: Analyzer, text: &str, language: Option<Language>, mut each: impl FnMut(&str, &str)) {
     let mut token = String::new();
-    words(analyzer, &folded(text), |word| {
+    words(analyzer, text, |word| {
         token.clear();
         push_plain(&mut token, word);
         language.into_iter().for_each(|language| push_stem(&mut token, word, language));
-        each(&token);
+        each(word, &token);
     });
 }
 
@@ -52,6 +57,29 @@ pub fn folded(text: &str) -> String {
         false => CaseMapper::new().fold_string(&String::from_iter(text.nfkc())).into_owned(),
     };
     if folded.bytes().any(|byte| byte < b' ') { folded.replace(|c| c < ' ', " ") } else { folded }
+}
+
+/// The [`folded`] text, and for each of its bytes the position of the characters of the original from which it comes.
+pub fn folded_with_origins(text: &str) -> (String, Vec<u32>) {
+    if text.is_ascii() {
+        return (folded(text), Vec::from_iter(0..text.len() as u32));
+    }
+    let mut result = String::with_capacity(text.len());
+    let mut origins = Vec::with_capacity(text.len());
+    let mut start = 0;
+    for end in text.match_indices(is_folded_apart).map(|(position, _)| position).chain([text.len()]) {
+        result += &folded(&text[start..end]);
+        origins.resize(result.len(), start as u32);
+        start = end;
+    }
+    (result, origins)
+}
+
+/// Whether normalization never joins or swaps a character with those before it (UAX #15, "Stable Code Points").
+fn is_folded_apart(c: char) -> bool {
+    let is_starter = |first: char| canonical_combining_class(first) == 0;
+    let never_composes = |first: char| is_nfkc_quick([first].into_iter()) == IsNormalized::Yes;
+    c.is_ascii() || [c].into_iter().nfkd().next().is_some_and(|first| is_starter(first) && never_composes(first))
 }
 
 /// The words of a folded text, which still have their accents. A wildcard counts as a letter.

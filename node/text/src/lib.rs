@@ -18,11 +18,12 @@
 //! # Ok::<(), beam_text::SyntaxError>(())
 //! ```
 //!
-//! There are no positions, stop words or synonyms. A phrase is checked on the text itself.
+//! There are no positions, stop words or synonyms. A phrase is checked on the text itself, and so is a [`Highlight`] made.
 
 #![deny(missing_docs)]
 
 mod analyze;
+mod highlight;
 mod index;
 mod parse;
 mod query;
@@ -33,6 +34,7 @@ mod tests;
 mod word;
 
 pub use analyze::{ANALYSIS_VERSION, has_language};
+pub use highlight::{Highlight, OptionError};
 pub use index::{IndexBuilder, InvertedIndex};
 pub use parse::SyntaxError;
 pub use query::{Profile, Query, Weights};

@@ -2,7 +2,7 @@
 //!
 //! Scores are BM25 as Lucene has it (Kamphuis and others, "Which BM25 do you mean?", ECIR 2020). They are added in the order of the query.
 
-use crate::analyze::{ANY, CUT, language, tokens};
+use crate::analyze::{ANY, CUT, Language, language, tokens};
 use crate::word::Word;
 use beam_wire::message::search::{TextQuery, TextStatistics};
 use beam_wire::settings::Analyzer;
@@ -15,7 +15,7 @@ const B: f64 = 0.75;
 
 /// A search for texts of one analyzer.
 pub struct Query {
-    analyzer: Analyzer,
+    pub(crate) analyzer: Analyzer,
     pub(crate) words: Vec<Word>,
     pub(crate) root: Node,
     /// The words with which a phrase begins.
@@ -97,21 +97,55 @@ impl Query {
 
     /// Analyzes a literal. Phrases are found by the shift-and algorithm, with a bit for each word.
     pub fn profile(&self, text: &str, tag: &str) -> Profile {
-        let language = if self.analyzer == Analyzer::Stemmed { language(tag) } else { None };
+        let language = self.language(tag);
         let mut profile = self.empty_profile();
         let mut ending_here = 0;
         let mut in_phrase = 0;
         tokens(self.analyzer, text, tag, |token| {
-            let mut matching = 0;
-            for (i, _) in self.words.iter().enumerate().filter(|(_, word)| word.matches(token, language)) {
-                profile.frequencies[i] += 1;
-                matching |= 1 << i;
+            let matching = self.matching_words(token, language);
+            if matching != 0 {
+                let counts = profile.frequencies.iter_mut().enumerate();
+                counts.for_each(|(i, frequency)| *frequency += (matching >> i & 1) as u32);
             }
-            ending_here = (ending_here << 1 | self.starts) & matching;
+            ending_here = self.continue_phrases(ending_here, matching);
             in_phrase |= ending_here;
             profile.length += 1;
         });
         Profile { in_phrase: Some(in_phrase), ..profile }
+    }
+
+    /// The language whose stems count in a literal with this tag.
+    pub(crate) fn language(&self, tag: &str) -> Option<Language> {
+        if self.analyzer == Analyzer::Stemmed { language(tag) } else { None }
+    }
+
+    /// The set of the words that match a token.
+    #[inline]
+    pub(crate) fn matching_words(&self, token: &str, language: Option<Language>) -> u128 {
+        let matching = self.words.iter().enumerate().filter(|(_, word)| word.matches(token, language));
+        matching.fold(0, |set, (i, _)| set | 1 << i)
+    }
+
+    /// Those of the `matching` words that begin a phrase, or follow one of the words that were found at the previous token.
+    #[inline]
+    pub(crate) fn continue_phrases(&self, previous: u128, matching: u128) -> u128 {
+        (previous << 1 | self.starts) & matching
+    }
+
+    /// The words of each phrase that adds to the score of a text. A single word is a phrase, too.
+    pub(crate) fn scoring_phrases(&self, profile: &Profile) -> Vec<Range<usize>> {
+        let any_weights = self.weights(&TextStatistics::default());
+        let mut phrases = Vec::new();
+        let mut nodes = vec![&self.root];
+        while let Some(node) = nodes.pop() {
+            match node {
+                _ if self.score_of(node, profile, &any_weights, false).is_none() => {}
+                Node::Phrase(words) => phrases.push(words.clone()),
+                // The group matches, so none of its clauses with NOT does.
+                Node::Group(clauses) => nodes.extend(clauses.iter().map(|clause| &clause.node)),
+            }
+        }
+        phrases
     }
 
     pub(crate) fn empty_profile(&self) -> Profile {

@@ -1,4 +1,4 @@
-use crate::analyze::tokens;
+use crate::analyze::{folded, folded_with_origins, tokens};
 use crate::*;
 use beam_wire::message::search::{TextQuery, TextStatistics};
 use beam_wire::settings::Analyzer::{self, Keyword, Stemmed, Words};
@@ -158,4 +158,71 @@ fn the_tokens_of_a_version_never_change() {
         tokens(Stemmed, "generously Häusern mangées informaciones taloissa книгами bilene", tag, &mut add);
     }
     assert_eq!((ANALYSIS_VERSION, hash.digest()), (1, 17_044_051_563_041_995_005));
+}
+
+fn highlighted(analyzer: Analyzer, query: &str, literal: &str, options: &str) -> String {
+    let (text, tag) = parts(literal);
+    let highlight = Highlight::parse(&format!("s:[ | e:] | f:… | {options}")).unwrap();
+    highlight.apply(&Query::parse(query, analyzer).unwrap(), text, tag, usize::MAX).unwrap()
+}
+
+#[test]
+fn highlights_mark_what_has_matched() {
+    for (analyzer, query, options, expected) in [
+        (Words, "cafe", "", "Le [Café], le [CAFE\u{301}]!"),
+        (Words, "strasse fish", "", "İ ﬁn [Straße], [ﬁsh] ½"),
+        (Words, "riv* bnak~1", "", "a [River bank], a lake"),
+        (Words, "river bank", "jh:n", "a [river] [bank]"),
+        (Words, "\"river bank\"", "", "a bank, a [river bank], a river"),
+        (Words, "\"a a b\"", "", "a [a a b] a"),
+        (Words, "(cat AND dog) OR bird", "", "cat, [bird]"),
+        (Words, "cat NOT \"hot dog\"", "", "dog, hot [cat]"),
+        (Words, "東京", "jh:n", "北[東京]都"),
+        (Words, "京", "", "東[京]都"),
+        (Words, "ガス", "", "都市[ｶﾞｽ]管"),
+        (Words, "한", "", "국 [\u{1112}\u{1161}\u{11AB}] 국"),
+        (Stemmed, "run", "", "she [runs], he is [running]@en"),
+        (Keyword, "river\\ b*", "", "[River Bank (Ö)]"),
+    ] {
+        let literal = expected.replace(['[', ']'], "");
+        assert_eq!(highlighted(analyzer, query, &literal, options), parts(expected).0, "{query}");
+    }
+}
+
+#[test]
+fn highlights_show_the_best_fragments() {
+    let text = "one cat two three four five six seven cat dog eight nine ten eleven twelve.";
+    for (options, expected) in [
+        ("", "one [cat] two three four five six seven [cat dog] eight nine ten eleven twelve."),
+        ("z:12 | m:1", " seven [cat dog]"),
+        ("z:12 | m:2", " seven [cat dog]…one [cat] two"),
+        ("z:12 | m:3", " seven [cat dog]…one [cat] two three four"),
+        ("z:12 | m:3 | jf:n", " seven [cat dog]…one [cat] two"),
+    ] {
+        assert_eq!(highlighted(Words, "cat dog", text, options), expected, "{options}");
+    }
+    assert_eq!(highlighted(Words, "東京", "一二三四五六七八東京都九十一二三四五", "z:4 | m:1"), "七八[東京]都");
+
+    let query = Query::parse("cat", Words).unwrap();
+    let marked = |bytes_max| Highlight::parse("").unwrap().apply(&query, "a cat", "", bytes_max);
+    assert_eq!([marked(11), marked(10)], [Some("a ↦cat↤".into()), None]);
+    for wrong in ["x:1", "z:0", "m:many", "jh:no", "<b>", &format!("s:{}", "x".repeat(300))] {
+        assert!(Highlight::parse(wrong).is_err(), "{wrong}");
+    }
+}
+
+#[test]
+fn highlights_of_odd_texts_lose_no_character() {
+    let letters = Vec::from_iter("aA ß,\nİ½ﷺ㍿東京ｶﾞกำ่\u{301}\u{323}\u{1112}\u{1161}\u{11AB}ㅏ\u{9C7}\u{9BE}".chars());
+    let random = &mut StdRng::seed_from_u64(1);
+    for _ in 0..3000 {
+        let text = String::from_iter((0..random.random_range(1..12)).map(|_| letters.choose(random).unwrap()));
+        assert_eq!(folded_with_origins(&text).0, folded(&text), "{text:?}");
+
+        let query = ["*", "a 東", "東京 1", "会 ก ss"].choose(random).unwrap();
+        let marked = highlighted(Words, query, &text, &format!("m:99 | z:{}", random.random_range(1..6)));
+        let is_hit = !search(Words, &TextQuery::Lucene(query.to_string()), &[&text], 1).is_empty();
+        assert_eq!(marked.replace(['[', ']'], ""), if is_hit { &text } else { "" }, "{query}");
+        assert_eq!(marked.contains('['), is_hit, "{query} in {text:?}");
+    }
 }

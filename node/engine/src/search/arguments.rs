@@ -1,18 +1,20 @@
 //! The object of `text:query`: properties, the search, and then a limit and options in any order.
 
 use crate::{QueryError, Result};
+use beam_text::{Highlight, Query};
 use beam_wire::TermId;
 use beam_wire::settings::{Analyzer, TextIndex};
 use oxrdf::Term;
 use oxrdf::vocab::{rdfs, xsd};
 
-#[derive(Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Arguments {
     properties: Vec<TermId>,
     pub text: String,
     pub language: Option<String>,
     pub graph: Option<TermId>,
     pub limit: usize,
+    pub highlight: Option<Highlight>,
 }
 
 impl Arguments {
@@ -25,6 +27,14 @@ impl Arguments {
         let Some(Term::Literal(text)) = terms.next() else { return Err(wrong("has no string to search for")) };
         arguments.text = text.value().into();
         for term in terms {
+            if let Term::Literal(option) = &term
+                && let Some(options) = option.value().strip_prefix("highlight:")
+            {
+                let highlight = Highlight::parse(options)
+                    .map_err(|error| QueryError::Invalid(format!("text:query cannot highlight: {error}")))?;
+                arguments.highlight = Some(highlight);
+                continue;
+            }
             arguments
                 .add_option(&term)
                 .ok_or_else(|| wrong(&format!("does not support the argument {:.200}", term.to_string())))?;
@@ -50,6 +60,12 @@ impl Arguments {
         Some(())
     }
 
+    /// The search, as an analyzer reads it.
+    pub fn query(&self, analyzer: Analyzer) -> Result<Query> {
+        Query::parse(&self.text, analyzer)
+            .map_err(|error| QueryError::Invalid(format!("text:query \"{:.200}\", {error}", self.text)))
+    }
+
     /// How each of its properties is searched, and whether that index is defined.
     pub fn indexes(&self, defined: &[TextIndex]) -> Vec<(TextIndex, bool)> {
         let mut properties = match (&self.properties[..], defined) {
@@ -73,6 +89,6 @@ fn id_of(iri: &str) -> TermId {
 
 fn wrong(what: &str) -> QueryError {
     QueryError::Invalid(format!(
-        "text:query {what}: write (PROPERTY… 'search' LIMIT 'lang:en'), of which only the search is needed"
+        "text:query {what}: write (PROPERTY… 'search' LIMIT 'lang:en' 'highlight:'), of which only the search is needed"
     ))
 }

@@ -5,10 +5,11 @@
 //!
 //! A search finds its hits for all bindings at once, and keeps them for later batches. Results that are given before it
 //! only decide what its [limit] counts.
-//! [`filters`] uses the same indexes for CONTAINS and REGEX.
+//! The literals of the hits may get a [highlight]. [`filters`] uses the same indexes for CONTAINS and REGEX.
 
 mod arguments;
 pub mod filters;
+mod highlight;
 mod limit;
 mod scan;
 
@@ -24,7 +25,7 @@ use crate::memory::Held;
 use crate::plan::Slot;
 use crate::provider::{RowProvider, terms_of};
 use crate::table::{KeySet, Table};
-use crate::{QueryError, Result};
+use crate::{Id, QueryError, Result};
 use arguments::Arguments;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
@@ -33,6 +34,7 @@ use beam_wire::message::search::{Hit, Search, SearchReply, TextQuery, TextStatis
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, TextIndex};
 use beam_wire::term::InlineValue;
 use foldhash::HashMap;
+use highlight::Highlighter;
 use limit::Limit;
 use oxrdf::NamedNode;
 use std::sync::{Arc, Mutex};
@@ -44,6 +46,8 @@ pub const TEXT_QUERY: &str = "http://jena.apache.org/text#query";
 const EXPECTED_HITS: f64 = 10.0;
 /// The memory of a hit, with its copies in replies and while it is sorted.
 const HIT_BYTES: usize = 3 * size_of::<Hit>();
+/// Parsing a word of a search counts as the work of so many rows.
+const ROWS_PER_WORD: usize = 256;
 
 /// The term that a hit has for each result.
 const PARTS: [fn(&Hit) -> TermId; TextSearch::RESULTS] = [
@@ -69,6 +73,8 @@ pub struct TextSearch {
 
 pub struct Hits {
     best: Vec<Hit>,
+    /// How the predicates were searched.
+    indexes: Vec<TextIndex>,
     _held: Held,
 }
 
@@ -103,11 +109,18 @@ impl RowProvider for TextSearch {
                     None => Arc::new(self.search(cx, &asked.0, limit).await?),
                 };
                 if cx.memory.can_spare(0) {
-                    lock(&self.known).insert(asked, hits.clone());
+                    lock(&self.known).insert(asked.clone(), hits.clone());
                 }
+                let shows_literals = self.results.len() > Self::LITERAL && !hits.best.is_empty();
+                let highlighter =
+                    if shows_literals { Highlighter::new(cx, &asked.0, &hits.indexes).await? } else { None };
                 for hits in hits.best.chunks(cx.batch_rows) {
                     cx.work(hits.len()).await;
-                    out.emit(self.bind(cx, key.gather(&vec![0; hits.len()]), hits)?).await;
+                    let literals = match &highlighter {
+                        Some(highlighter) => Some(Box::pin(highlighter.literals(cx, hits)).await?),
+                        None => None,
+                    };
+                    out.emit(self.bind(cx, key.gather(&vec![0; hits.len()]), hits, literals)?).await;
                 }
             }
             Ok(())
@@ -119,6 +132,7 @@ impl TextSearch {
     /// The results that it can have.
     pub const RESULTS: usize = 5;
     const SUBJECT: usize = 0;
+    const LITERAL: usize = 2;
     const GRAPH: usize = 3;
     const PROPERTY: usize = 4;
 
@@ -158,9 +172,8 @@ impl TextSearch {
         let mut held = cx.memory.hold("the hits of text:query");
         let bytes_of = |hits: &[Hit]| size_of::<(Arguments, Hits)>() + arguments.text.len() + hits.len() * HIT_BYTES;
         let mut best = Vec::new();
-        for (index, is_defined) in indexes {
-            let query = beam_text::Query::parse(&arguments.text, index.analyzer)
-                .map_err(|error| QueryError::Invalid(format!("text:query \"{:.200}\", {error}", arguments.text)))?;
+        for &(index, is_defined) in &indexes {
+            let query = arguments.query(index.analyzer)?;
             let search = Search {
                 index,
                 graphs: graphs.clone(),
@@ -176,7 +189,7 @@ impl TextSearch {
                 Some(hits) => hits,
                 None => Box::pin(scan::scan(cx, &search, &query)).await?,
             };
-            cx.work(best.len() + hits.len() + 256 * query.len()).await;
+            cx.work(best.len() + hits.len() + ROWS_PER_WORD * query.len()).await;
             Hit::keep_best(&mut hits, fetched_max, is_merged);
             best.append(&mut hits);
             held.resize(bytes_of(&best))?;
@@ -184,17 +197,22 @@ impl TextSearch {
         }
         best.shrink_to_fit();
         held.resize(bytes_of(&best))?;
-        Ok(Hits { best, _held: held })
+        Ok(Hits { best, indexes: indexes.into_iter().map(|(index, _)| index).collect(), _held: held })
     }
 
-    fn bind(&self, cx: Cx<'_>, rows: Batch, hits: &[Hit]) -> Result<Batch> {
+    /// `highlighted` takes the place of the stored literals.
+    fn bind(&self, cx: Cx<'_>, rows: Batch, hits: &[Hit], highlighted: Option<Vec<Id>>) -> Result<Batch> {
         if self.results.len() > Self::GRAPH {
             // No view has the text of this name.
             cx.ids.add(NamedNode::new_unchecked(DEFAULT_GRAPH))?;
         }
         let slots = self.results.iter().copied().zip(PARTS).chain(self.graph.map(|graph| (graph, PARTS[Self::GRAPH])));
         let columns = slots.map(|(slot, part)| Ok((slot, cx.ids.number(hits.iter().map(part))?)));
-        Ok(Slot::bind_all(rows, columns.collect::<Result<Vec<_>>>()?))
+        let mut columns = columns.collect::<Result<Vec<_>>>()?;
+        if let Some(literals) = highlighted {
+            columns[Self::LITERAL].1 = literals;
+        }
+        Ok(Slot::bind_all(rows, columns))
     }
 }
 

@@ -50,7 +50,7 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
             for row in rows {
                 let (text, tag) =
                     terms.get(batch.cell(object, row)).and_then(literal_text).ok_or_else(QueryError::term_missing)?;
-                meter.prepare_for(text.len() * BYTE_STEPS * (1 + query.len() / WORDS_PER_ANALYSIS)).await?;
+                meter.prepare_for(analysis_steps(&text, query)).await?;
                 let profile = query.profile(&text, &tag);
                 profile.add_to(&mut statistics);
                 if has_language(&tag, search.language.as_deref()) && query.score(&profile, &any_weights).is_some() {
@@ -77,6 +77,11 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
         .iter()
         .filter_map(|(fact, profile)| Some(Hit { score: query.score(profile, &weights)?.to_bits(), fact: *fact }))
         .collect())
+}
+
+/// The work of matching a text with a query.
+pub fn analysis_steps(text: &str, query: &Query) -> usize {
+    text.len() * BYTE_STEPS * (1 + query.len() / WORDS_PER_ANALYSIS)
 }
 
 /// The lexical form and the language tag of an encoded literal.
