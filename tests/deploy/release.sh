@@ -63,6 +63,8 @@ tar -xzf "$files/the release/${archive[0]}" --strip-components 1 -C "$files/.loc
 cmp "$repository/LICENSE" "$files/.local/share/doc/beam/LICENSE"
 has_notices "$files/.local/share/doc/beam/third-party-notices"
 prints '\.TH beam-serve ' zcat "$files/.local/share/man/man1/beam-serve.1.gz"
+version=$("$BEAM" --version)
+grep -qxF "appVersion: ${version#beam }" "$files/.local/share/beam/helm/beam/Chart.yaml" || fail "Chart.yaml is not that of $version"
 serves_a_file archive "$home/.local/bin"
 
 shell_in . "$home/venv/bin"

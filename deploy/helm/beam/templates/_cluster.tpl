@@ -1,0 +1,116 @@
+{{/*
+The layout of the cluster. Every release derives the same one from the same values, and so knows the nodes of all others.
+Templates can only return text, so these return JSON.
+*/}}
+
+{{/* All datacenters: name, kind, nodeSelector, and `sets`. A set is a StatefulSet: name, component, roles, partition, nodes. */}}
+{{- define "beam.datacenters" -}}
+{{- $datacenters := list }}
+{{- $views := .Values.views }}
+{{- range .Values.datacenters }}
+  {{- $name := .name }}
+  {{- $kind := .kind | default "full" }}
+  {{- $host := .host | default (printf "{node}.%s.%s.svc.%s" $name $.Release.Namespace $.Values.clusterDomain) }}
+  {{- $sets := list (dict "name" (print $name "-log") "component" "log" "roles" (list "log") "replicas" 1) }}
+  {{- if ne $kind "witness" }}
+    {{- $replicas := .replicas | default $views.replicas }}
+    {{- range $index := until (int $views.partitions) }}
+      {{- $set := dict "name" (printf "%s-view-%d" $name (add1 $index)) "component" "view" "roles" (list "view" "api") "replicas" $replicas }}
+      {{- if gt (int $views.partitions) 1 }}
+        {{- $_ := set $set "partition" (printf "%d/%d" (add1 $index) (int $views.partitions)) }}
+      {{- end }}
+      {{- $sets = append $sets $set }}
+    {{- end }}
+  {{- end }}
+  {{- range $set := $sets }}
+    {{- $nodes := list }}
+    {{- range $ordinal := until (int $set.replicas) }}
+      {{- $nodes = append $nodes (printf "%s-%d" $set.name $ordinal) }}
+    {{- end }}
+    {{- $_ := set $set "nodes" $nodes }}
+  {{- end }}
+  {{- $datacenters = append $datacenters (dict "name" $name "kind" $kind "host" $host "nodeSelector" .nodeSelector "sets" $sets) }}
+{{- end }}
+{{- toJson $datacenters }}
+{{- end }}
+
+{{/* The datacenter of this release, with `isFirst` and `hasGateways`. Refuses values that cannot work. */}}
+{{- define "beam.here" -}}
+{{- $name := .Values.datacenter | default .Release.Name }}
+{{- $names := list }}
+{{- $here := dict }}
+{{- range $index, $datacenter := include "beam.datacenters" . | fromJsonArray }}
+  {{- if has .name $names }}
+    {{- fail (printf "`datacenters` has %s twice" .name) }}
+  {{- end }}
+  {{- $names = append $names .name }}
+  {{- if eq .name $name }}
+    {{- $here = set $datacenter "isFirst" (eq $index 0) }}
+  {{- end }}
+{{- end }}
+{{- if not $names }}
+  {{- fail "`datacenters` is empty. List all datacenters of the cluster, such as: datacenters: [{name: va}, {name: or}, {name: ie}]" }}
+{{- end }}
+{{- if not $here }}
+  {{- fail (printf "%s is not in `datacenters` (%s). Name the release after its datacenter, or set `datacenter`." $name (join ", " $names)) }}
+{{- end }}
+{{- if not .Values.image.repository }}
+  {{- fail "`image.repository` is not set. No image is published: build deploy/Containerfile, and push it to a registry of yours." }}
+{{- end }}
+{{- range list "cluster" "zone" "datacenter" "node" }}
+  {{- if hasKey $.Values.settings . }}
+    {{- fail (printf "`settings` must not have `%s`. The chart lists the cluster's nodes itself, from `cluster` and `datacenters`." .) }}
+  {{- end }}
+{{- end }}
+{{- with .Values.backup }}
+  {{- if and (not .url) (or .restore .prune.keep) }}
+    {{- fail "`backup.restore` and `backup.prune.keep` need `backup.url`" }}
+  {{- end }}
+  {{- $isInBucket := regexMatch "^(s3|gs|az)://" .url }}
+  {{- $isInClaim := and .claim (hasPrefix "file:///backup/" .url) }}
+  {{- if and .url (not (or $isInBucket $isInClaim)) }}
+    {{- fail "`backup.url` must begin with s3://, gs:// or az://, or with file:///backup/ if `backup.claim` is set" }}
+  {{- end }}
+{{- end }}
+{{- $_ := set $here "hasGateways" (and (ne $here.kind "witness") (gt (int .Values.gateway.replicas) 0)) }}
+{{- $_ := set $here "hasBackup" (and (ne $here.kind "witness") (not (empty .Values.backup.url))) }}
+{{- toJson $here }}
+{{- end }}
+
+{{/* The part of topology.toml that `settings` gives: first the keys of the top level, then the tables. */}}
+{{- define "beam.settings" -}}
+{{- $defaults := dict "log" (dict "hold_gib" (div (mul .Values.log.storageGib 3) 4)) }}
+{{- $settings := mergeOverwrite $defaults (deepCopy .Values.settings) }}
+{{- range $key, $value := $settings }}
+{{- if not (kindIs "map" $value) }}
+{{ $key }} = {{ include "beam.toml" $value }}
+{{- end }}
+{{- end }}
+{{- range $name, $table := $settings }}
+{{- if kindIs "map" $table }}
+
+[{{ $name }}]
+{{- range $key, $value := $table }}
+{{ $key }} = {{ include "beam.toml" $value }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* A value as TOML. Helm's own toToml writes whole numbers as 512.0, which is no integer. */}}
+{{- define "beam.toml" -}}
+{{- $parts := list }}
+{{- if kindIs "map" . }}
+  {{- range $key, $value := . }}
+    {{- $parts = append $parts (printf "%s = %s" $key (include "beam.toml" $value)) }}
+  {{- end }}
+  {{- printf "{ %s }" (join ", " $parts) }}
+{{- else if kindIs "slice" . }}
+  {{- range . }}
+    {{- $parts = append $parts (include "beam.toml" .) }}
+  {{- end }}
+  {{- printf "[%s]" (join ", " $parts) }}
+{{- else }}
+  {{- toJson . }}
+{{- end }}
+{{- end }}

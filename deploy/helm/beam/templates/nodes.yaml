@@ -1,0 +1,73 @@
+{{- $here := include "beam.here" . | fromJson }}
+{{- range $set := $here.sets }}
+{{- $pod := dict "root" $ "here" $here "name" .name "component" .component "nodes" .nodes "bucket" $.Values.backup.restore }}
+{{- /* Nodes follow the list of nodes while they run. Only the settings need a restart. */}}
+{{- $_ := set $pod "annotations" (dict "beam/settings" (include "beam.settings" $ | sha256sum)) }}
+{{- $size := ternary $.Values.log $.Values.views (eq .component "log") }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "beam.metadata" $pod | nindent 2 }}
+spec:
+  serviceName: {{ quote $here.name }}
+  replicas: {{ .replicas }}
+  {{- /* No node of a new cluster is ready before the others have started. Updates still go pod by pod. */}}
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ $.Values.nodes.minReadySeconds }}
+  selector:
+    matchLabels:
+      {{- include "beam.selector" $pod | nindent 6 }}
+  template:
+    metadata:
+      {{- include "beam.podMetadata" $pod | nindent 6 }}
+    spec:
+      {{- include "beam.pod" $pod | nindent 6 }}
+      {{- include "beam.spread" $pod | nindent 6 }}
+      terminationGracePeriodSeconds: 60
+      containers:
+        - {{ include "beam.container" $pod | indent 10 | trim }}
+            - {name: data, mountPath: /var/lib/beam}
+          command: [beam, node]
+          args:
+            - --name=$(POD_NAME)
+            - --data=/var/lib/beam/$(POD_NAME)
+            - --metrics=0.0.0.0:7090
+            {{- if $.Values.backup.restore }}
+            - {{ print "--restore-from=" $.Values.backup.url | quote }}
+            {{- end }}
+            {{- range $.Values.nodes.args }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - {name: beam, containerPort: 7100, protocol: UDP}
+            - {name: metrics, containerPort: 7090}
+          {{- /* After a crash, a node may replay its journals for minutes. */}}
+          startupProbe:
+            httpGet: {path: /health/live, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 450
+          livenessProbe:
+            httpGet: {path: /health/live, port: metrics}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 4
+          readinessProbe:
+            httpGet: {path: /health, port: metrics}
+            periodSeconds: 3
+            timeoutSeconds: 3
+          resources: {{ toJson $size.resources }}
+      {{- include "beam.volumes" $pod | nindent 6 }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $size.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ int $size.storageGib }}Gi
+{{- end }}

@@ -1,0 +1,140 @@
+# A release runs one datacenter. Give all releases of a cluster the same values. docs/deploy/kubernetes.md is the manual.
+
+# The name of the cluster, which is in every certificate.
+cluster: beam
+
+# The datacenter that this release runs; by default the name of the release.
+datacenter: ""
+
+# All datacenters of the cluster. Three survive the loss of one.
+datacenters: []
+#  - name: va
+#    nodeSelector: {topology.kubernetes.io/zone: us-east-1a}
+#    kind: full                       # or witness, or readRegion
+#    replicas: 3                      # of each partition; by default views.replicas
+#    host: "{node}.va.example.org"    # by default {node}.va.NAMESPACE.svc.cluster.local
+
+# The DNS domain of Kubernetes.
+clusterDomain: cluster.local
+
+# Further keys and tables of topology.toml. A change restarts the nodes.
+settings: {}
+#  log: {preferred: va}
+#  query: {memory_mib: 1024}
+
+image:
+  # Required: the image that you have built from deploy/Containerfile.
+  repository: ""
+  # By default the appVersion of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+certificates:
+  # The Secret with the files of `beam cert`; by default DATACENTER-certs.
+  secret: ""
+  # An issuer of cert-manager, which replaces that Secret: {name: beam, kind: Issuer}.
+  issuerRef: {}
+  duration: 2160h
+
+log:
+  # Unless settings.log.hold_gib is set, the log waits for lagging nodes until it fills three quarters of this.
+  storageGib: 20
+  storageClass: ""
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+    limits: {memory: 1Gi}
+
+# Each view is also an api node. Its cache takes a quarter of its memory limit.
+views:
+  partitions: 1
+  replicas: 2
+  storageGib: 20
+  storageClass: ""
+  resources:
+    requests: {cpu: 500m, memory: 2Gi}
+    limits: {memory: 8Gi}
+
+# For the log node and the views.
+nodes:
+  # Further arguments of `beam node`.
+  args: []
+  # A rollout waits this long after each node. Keep it above the time for which DNS caches the address of a pod.
+  minReadySeconds: 35
+  # A Service for each node, if other datacenters cannot reach the addresses of pods. {node} in an annotation is the node's name.
+  services:
+    enabled: false
+    type: LoadBalancer
+    annotations: {}
+
+gateway:
+  replicas: 2
+  # The Secret with tokens.json.
+  tokensSecret: beam-tokens
+  # A Secret with tls.crt and tls.key. Without it, gateways speak plain HTTP, and belong behind an Ingress that has TLS.
+  tlsSecret: ""
+  # The URL that clients use; by default that of the Service.
+  url: ""
+  # The role in the certificate that cert-manager issues: reader, writer or admin.
+  role: writer
+  # Further arguments of `beam http`, such as [--audit, "-"].
+  args: []
+  # A gateway that stops takes new requests for the first time, and then lets them run for the second.
+  drainDelaySeconds: 7
+  drainTimeoutSeconds: 60
+  service:
+    type: ClusterIP
+    port: 7080
+    annotations: {}
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 2Gi}
+
+backup:
+  # The URL of a continuous backup, such as s3://backups/db. Without it, no writer runs.
+  url: ""
+  # A Secret whose keys become variables, such as AWS_ACCESS_KEY_ID.
+  credentialsSecret: ""
+  # A Secret with bucket.key, which encrypts the backup.
+  keySecret: ""
+  # A PersistentVolumeClaim that all datacenters can mount, for a URL below file:///backup.
+  claim: ""
+  # Further arguments of `beam backup`, such as [--drill-every, 24h].
+  args: []
+  # Whether nodes without data restore this backup.
+  restore: false
+  prune:
+    # The period to keep, such as 35d. Without it, nothing is pruned. The first datacenter runs the job.
+    keep: ""
+    schedule: "17 3 * * *"
+    # Credentials that may delete; by default those of the writer.
+    credentialsSecret: ""
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 4Gi}
+
+# A pod with an admin's certificate, in which `kubectl exec` runs commands.
+admin:
+  enabled: true
+  resources:
+    requests: {cpu: 10m, memory: 32Mi}
+    limits: {memory: 2Gi}
+
+# An upgrade or a rollback waits this long for a healthy cluster, and otherwise fails without a change.
+healthyTimeoutSeconds: 240
+
+# For all pods.
+pods:
+  annotations: {}
+  labels: {}
+  env: []
+  tolerations: []
+  priorityClassName: ""
+  serviceAccountName: ""
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10001
+    runAsGroup: 10001
+    fsGroup: 10001
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: {type: RuntimeDefault}

@@ -1,0 +1,221 @@
+"""Follows docs/deploy/kubernetes.md, and restarts every pod at a new address while clients write.
+
+Helm, the API server, the controllers and DNS are real, and so the order and the pace of a rollout are. kubelet.py
+stands in for the rest. Start this story with tests/deploy/kubernetes.sh, which isolates it.
+"""
+
+import dataclasses
+import json
+import shutil
+from functools import partial
+from pathlib import Path
+
+import containers
+from control_plane import ControlPlane
+from kubelet import Kubelet
+from story import (
+    DATACENTERS,
+    REPOSITORY,
+    chapter,
+    eventually,
+    expect,
+    refuses,
+    run,
+    snippet,
+    tell,
+)
+from writes import Gateways, Writes
+
+NAMESPACE = "beam"
+# The manual's values, and these.
+MORE_VALUES = """
+gateway: {replicas: 1}
+backup: {url: "file:///backup/db", claim: backups, keySecret: bucket, prune: {keep: 35d}}
+"""
+
+
+def story(beam: Path) -> None:
+    containers.prepare(beam)
+    shutil.copytree(REPOSITORY / "deploy/helm/beam", "chart")
+    chapter("Start Kubernetes")
+    api = ControlPlane()
+    kubelet = Kubelet(api, NAMESPACE)
+
+    install(kubelet)
+    check_values()
+    token = Path("app.token").read_text().strip()
+    gateways = [
+        Gateways(dc, f"{dc}-gateway.{NAMESPACE}.svc.cluster.local:7080", partial(kubelet.endpoint, f"{dc}-gateway"), token)
+        for dc in DATACENTERS
+    ]
+    check_keys(kubelet)
+    check_budgets(kubelet)
+
+    writes = Writes(gateways)
+    change_secrets(kubelet, gateways[0])
+    restart_all(kubelet)
+    written = writes.finish()
+    for datacenter in gateways:
+        expect(datacenter.count("?client <urn:wrote> ?number") == written, f"{datacenter.name} lacks writes")
+    admin(kubelet, "verify")
+
+    check_backup(kubelet)
+    lose_a_datacenter(kubelet, gateways, written)
+    expect(not kubelet.faults, "\n".join(kubelet.faults))
+    print("The chart works, and no write has failed.")
+
+
+def follow(heading: str) -> None:
+    chapter(heading)
+    run("bash", "-euo", "pipefail", "-c", snippet("deploy/kubernetes.md", heading))
+
+
+def kubectl(*arguments: str) -> str:
+    return run("kubectl", "--namespace", NAMESPACE, *arguments)
+
+
+def helm(verb: str, release: str, *arguments: str) -> list[str]:
+    return ["helm", verb, release, "./chart", "--namespace", NAMESPACE, "--values", "values.yaml", *arguments]
+
+
+def admin(kubelet: Kubelet, *arguments: str) -> str:
+    pods = kubelet.running("va-admin-")
+    expect(bool(pods), "the pod of the admin does not run")
+    return pods.popitem()[1].execute("beam", *arguments)
+
+
+def await_health(kubelet: Kubelet) -> None:
+    def check() -> None:
+        status = json.loads(admin(kubelet, "status", "--output", "json"))
+        expect(status["health"] == "healthy", f"the cluster is not healthy: {status['findings']}")
+
+    eventually(check)
+
+
+def install(kubelet: Kubelet) -> None:
+    follow("1. Describe the cluster")
+    with open("values.yaml", "a") as values:
+        values.write(MORE_VALUES)
+    kubectl("label", "namespace", NAMESPACE, "pod-security.kubernetes.io/enforce=restricted")
+    run("beam", "backup", "key", "bucket.key")
+    kubectl("create", "secret", "generic", "bucket", "--from-file", "bucket.key")
+
+    follow("2. Install the datacenters")
+    follow("3. Make certificates")
+    follow("4. Make a token")
+    follow("5. Wait for the cluster")
+    await_health(kubelet)
+    for dc in DATACENTERS:
+        eventually(partial(kubelet.endpoint, f"{dc}-gateway"))
+
+
+def check_values() -> None:
+    chapter("Wrong values are refused, and the API server accepts the options that this story does not run")
+    refuses("fr is not in `datacenters` (va, or, ie)", *helm("template", "fr"))
+    refuses("`image.repository` is not set", *helm("template", "va", "--set", "image.repository="))
+    refuses("replica", *helm("template", "va", "--set", "views.replica=3"))
+    refuses("`backup.url` must begin with", *helm("template", "va", "--set", "backup.url=/tmp/lost"))
+    refuses("`settings` must not have `zone`", *helm("template", "va", "--set", "settings.zone=beam.test"))
+
+    options = {
+        "datacenters": [
+            {"name": "fr", "host": "{node}.fr.example.org", "replicas": 3},
+            {"name": "de"},
+            {"name": "ch", "kind": "witness"},
+            {"name": "au", "kind": "readRegion", "replicas": 1},
+        ],
+        "views": {"partitions": 2, "storageClass": "fast"},
+        "nodes": {"services": {"enabled": True, "annotations": {"example.org/name": "{node}.fr.example.org"}}},
+        "gateway": {"tlsSecret": "https", "args": ["--timeout", 60]},
+        "backup": {"url": "s3://backups/db", "credentialsSecret": "s3", "restore": True},
+        "settings": {"verdicts": {"window": 2_000_000}, "link": [{"between": ["fr", "de"], "round_trip_ms": 9}]},
+    }
+    Path("options.json").write_text(json.dumps(options))
+    for release in ["ch", "fr"]:
+        Path("rendered.yaml").write_text(run(*helm("template", release, "--values", "options.json")))
+        applied = json.loads(kubectl("apply", "--dry-run=server", "--filename", "rendered.yaml", "--output", "json"))
+        [topology] = [item for item in applied["items"] if item["kind"] == "ConfigMap"]
+        Path("options.toml").write_text(topology["data"]["topology.toml"])
+        run("beam", "topology", "check", "options.toml")
+
+
+def check_keys(kubelet: Kubelet) -> None:
+    chapter("Each pod has only the keys of its workload")
+    for prefix, keys in [("va-log-", "va-log-0.key"), ("va-gateway-", "gateway.key")]:
+        [container] = kubelet.running(prefix).values()
+        found = container.execute("sh", "-c", "cd /etc/beam/certs && echo *.key").strip()
+        expect(found == keys, f"{prefix} has {found}")
+
+
+def check_budgets(kubelet: Kubelet) -> None:
+    chapter("A drain may evict one log node")
+
+    def expect_eviction(status: int) -> None:
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "or-log-0"}}
+        found = kubelet.api.status_of("POST", f"{kubelet.path}/pods/or-log-0/eviction?dryRun=All", eviction)
+        expect(found == status, f"the eviction of or-log-0 got {found}, expected {status}")
+
+    eventually(partial(expect_eviction, 200))
+    budget = json.loads(kubectl("get", "poddisruptionbudget", "va-quorum", "--output", "json"))["status"]
+    expect((budget["expectedPods"], budget["disruptionsAllowed"]) == (3, 1), f"the budget of the log is {budget}")
+
+
+def change_secrets(kubelet: Kubelet, gateways: Gateways) -> None:
+    chapter("A new token takes effect without a restart")
+    token = run("beam", "token", "create", "later").strip()
+    Path("tokens.yaml").write_text(
+        kubectl("create", "secret", "generic", "beam-tokens", "--from-file=tokens.json", "--dry-run=client", "--output=yaml")
+    )
+    kubectl("replace", "--filename", "tokens.yaml")
+    eventually(lambda: dataclasses.replace(gateways, token=token).count("?s ?p ?o"))
+
+    run("beam", "cert", "renew", "va-log-0")
+    follow("Renew certificates")
+    renewed = Path("certs/va-log-0.pem").read_text()
+    log = kubelet.containers["va-log-0"]
+    eventually(lambda: expect(log.execute("cat", "/etc/beam/certs/va-log-0.pem") == renewed, "the old certificate stays"))
+
+
+def restart_all(kubelet: Kubelet) -> None:
+    before = kubelet.running("")
+    values = Path("values.yaml")
+    values.write_text(values.read_text().replace("tag: ", "tag: next-"))
+    follow("Upgrade")
+    await_health(kubelet)
+
+    def check() -> None:
+        stayed = [it for it in before.values() if it.process.poll() is None]
+        expect(not stayed, f"these were not restarted: {[str(it.log) for it in stayed]}")
+
+    eventually(check)
+    print(f"{len(before)} pods have new addresses")
+
+
+def check_backup(kubelet: Kubelet) -> None:
+    chapter("The backup has the data, and can be pruned")
+    eventually(lambda: admin(kubelet, "backup", "drill"))
+    kubectl("create", "job", "prune", "--from", "cronjob/va-prune")
+    kubectl("wait", "job/prune", "--for", "condition=complete", "--timeout", "2m")
+
+
+def lose_a_datacenter(kubelet: Kubelet, gateways: list[Gateways], written: int) -> None:
+    chapter("Without a datacenter, writes go on, and upgrades are refused")
+    run("helm", "uninstall", "ie", "--namespace", NAMESPACE)
+    eventually(lambda: expect(not kubelet.running("ie-"), "pods of datacenter ie still run"))
+    gateways[0].sparql("update", "INSERT DATA { <urn:meanwhile> <urn:wrote> 1 }")
+
+    before = kubelet.running("va-")
+    refuses("va-check", *helm("upgrade", "va", "--set", "image.tag=refused,healthyTimeoutSeconds=1"))
+    expect("refused" not in kubectl("get", "statefulsets", "--output", "json"), "a refused upgrade has changed the nodes")
+    expect(kubelet.running("va-") == before, "a refused upgrade has restarted pods")
+
+    chapter("Its volumes have stayed, and it returns")
+    expect("data-ie-log-0" in kubectl("get", "persistentvolumeclaims"), "the claim of ie-log-0 is gone")
+    run(*helm("install", "ie"))
+    await_health(kubelet)
+    found = eventually(lambda: gateways[2].count("?client <urn:wrote> ?number"))
+    expect(found == written + 1, f"datacenter ie has {found} of {written + 1} writes")
+
+
+if __name__ == "__main__":
+    tell(story)

@@ -1,0 +1,120 @@
+"""Runs a process much as a container engine would, without an engine or an image.
+
+Each process gets a new address on a bridge, a root directory that it cannot write, its volumes at their paths, and
+only its own variables. /usr of this machine stands in for the image. There are no limits of memory or system calls.
+"""
+
+import itertools
+import os
+import shlex
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from story import run
+
+# The addresses are reserved for documentation, and exist only in the network namespace of the story.
+BRIDGE = "192.0.2.1"
+# The user of deploy/Containerfile.
+IMAGE_USER = 10001
+PROGRAMS = Path("programs").resolve()
+
+numbers = itertools.count(2)
+
+
+def prepare(beam: Path) -> None:
+    """Makes the bridge, and a copy of the program that the image's user may run."""
+    run("ip", "link", "set", "lo", "up")
+    run("ip", "link", "add", "name", "bridge0", "address", "02:00:00:00:00:01", "up", "type", "bridge")
+    run("ip", "address", "add", f"{BRIDGE}/24", "dev", "bridge0")
+    os.umask(0o022)
+    PROGRAMS.mkdir()
+    shutil.copyfile(beam, PROGRAMS / "beam")
+    (PROGRAMS / "beam").chmod(0o755)
+    os.environ["PATH"] = f"{PROGRAMS}:{os.environ['PATH']}"
+
+
+@dataclass
+class Mount:
+    source: Path
+    target: str
+    is_read_only: bool
+
+
+class Container:
+    """A running process. Its output is in logs/."""
+
+    def __init__(self, name: str, command: list[str], variables: dict[str, str], mounts: list[Mount], user: int) -> None:
+        number = next(numbers)
+        self.address = f"192.0.2.{number}"
+        self.log = Path(f"logs/{name}.{number}.log")
+        self.user = user
+        self.environment = ["/usr/bin/env", "-i", "PATH=/opt/bin:/usr/bin:/bin", *map("=".join, variables.items())]
+
+        root = Path(f"roots/{number}").resolve()
+        mounts = [*system_mounts(root), *mounts]
+        story = str(os.getpid())
+        steps = [
+            ["ip", "link", "add", "eth0", "type", "veth", "peer", "name", f"veth{number}", "netns", story],
+            ["nsenter", "--target", story, "--net", "ip", "link", "set", f"veth{number}", "master", "bridge0", "up"],
+            ["ip", "address", "add", f"{self.address}/24", "dev", "eth0"],
+            ["ip", "link", "set", "eth0", "up"],
+            ["ip", "link", "set", "lo", "up"],
+        ]
+        for mount in mounts:
+            target = root / mount.target.lstrip("/")
+            if mount.source.is_dir():
+                target.mkdir(parents=True, exist_ok=True)
+            else:
+                target.parent.mkdir(parents=True, exist_ok=True)
+                target.touch()
+            steps.append(["mount", "--bind", "-o", "ro" if mount.is_read_only else "rw", str(mount.source), str(target)])
+        steps.append(["exec", "chroot", f"--userspec={user}:{user}", str(root), *self.environment, *command])
+
+        script = "\n".join(map(shlex.join, steps))
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(
+                ["unshare", "--net", "--mount", "sh", "-ec", script], stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
+
+    def execute(self, *command: str) -> str:
+        """Runs another command in the container, and returns its stdout."""
+        user = [f"--setuid={self.user}", f"--setgid={self.user}"]
+        enter = ["nsenter", f"--target={self.process.pid}", "--net", "--mount", "--root", "--wd", *user]
+        return run(*enter, *self.environment, *command)
+
+    def stop(self, grace_seconds: float) -> bool:
+        """Sends SIGTERM, and SIGKILL after the grace period. Returns whether SIGTERM was enough."""
+        self.process.terminate()
+        try:
+            self.process.wait(grace_seconds)
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.wait()
+            return False
+        return True
+
+
+def system_mounts(root: Path) -> list[Mount]:
+    """Makes a root directory, and returns what every container mounts in it. The story writes `hosts` and `resolv.conf`."""
+    root.mkdir(parents=True)
+    mounts = [Mount(Path(path), path, True) for path in ["/usr", "/proc", "/dev/null", "/dev/urandom"]]
+    for path in map(Path, ["/bin", "/lib", "/lib64"]):
+        if path.is_symlink():
+            (root / path.name).symlink_to(path.readlink())
+        elif path.exists():
+            mounts.append(Mount(path, str(path), True))
+    (root / "dev").mkdir()
+    (root / "dev/fd").symlink_to("/proc/self/fd")
+    names = [Mount(Path(file).resolve(), f"/etc/{file}", True) for file in ["hosts", "resolv.conf"]]
+    return [*mounts, *names, Mount(PROGRAMS, "/opt/bin", True)]
+
+
+def volume(path: str, owner: int) -> Path:
+    """Returns a directory below volumes/, which is made for its owner when it is first used."""
+    directory = Path("volumes", path).resolve()
+    if not directory.exists():
+        directory.mkdir(parents=True, exist_ok=True)
+        os.chown(directory, owner, owner)
+    return directory
