@@ -3,6 +3,7 @@
 use crate::budget::{Context, Error};
 use crate::kernel::{Kernel, KernelKind, Test};
 use crate::library::casts;
+use crate::library::collation::CollationCall;
 use crate::library::patterns::{PatternCall, Purpose};
 use crate::values::Cell;
 use oxrdf::Term;
@@ -59,6 +60,7 @@ pub(crate) enum Implementation {
     /// To the datatype that names the function.
     Cast,
     Pattern(Purpose),
+    Collation,
 }
 
 impl Function {
@@ -101,6 +103,7 @@ impl Function {
             Implementation::Plain(evaluate) => Prepared::Plain(evaluate),
             Implementation::Cast => Prepared::Cast(self.name.as_str()),
             Implementation::Pattern(purpose) => Prepared::Pattern(PatternCall::new(purpose, constants, cx)?),
+            Implementation::Collation => Prepared::Collation(CollationCall::new(constants[0], cx)?),
         };
         let kernel = match (&prepared, self.kernel) {
             (Prepared::Pattern(call), _) => call.constant_test().map(|regex| Kernel::Test(Test::Matches(regex))),
@@ -123,6 +126,7 @@ enum Prepared {
     Plain(Evaluate),
     Cast(&'static str),
     Pattern(PatternCall),
+    Collation(CollationCall),
 }
 
 impl Call {
@@ -134,6 +138,7 @@ impl Call {
             Prepared::Plain(evaluate) => evaluate(&arguments, cx),
             Prepared::Cast(datatype) => casts::cast(&arguments[0], datatype, cx),
             Prepared::Pattern(call) => call.evaluate(&arguments, cx),
+            Prepared::Collation(call) => call.evaluate(&arguments, cx),
         }
     }
 

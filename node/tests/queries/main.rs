@@ -1,6 +1,8 @@
 //! Queries on clusters in this process, with tiny sizes.
 
+mod blank_nodes;
 mod cluster;
+mod collation;
 mod confined;
 mod differential;
 mod inference;

@@ -26,6 +26,11 @@ fn hash<'a, D: Digest>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<
     for chunk in chunks(simple(&arguments[0])?, HASH_STEPS, cx) {
         digest.update(chunk?.1);
     }
-    let digits = digest.finalize().into_iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    Ok(digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect::<String>().into())
+    Ok(hexadecimal(&digest.finalize()).into())
+}
+
+/// Two digits in lower case for each byte.
+pub fn hexadecimal(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
 }

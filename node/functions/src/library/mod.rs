@@ -20,6 +20,7 @@ macro_rules! iri {
 }
 
 pub mod casts;
+pub mod collation;
 mod conditions;
 #[cfg(feature = "faults")]
 pub mod faults;
@@ -39,11 +40,12 @@ use crate::function::{Evaluate, Function, Implementation};
 use std::ops::RangeInclusive;
 
 /// The groups of the manual, with their titles.
-pub static GROUPS: [(&str, &[Function]); 9] = [
+pub static GROUPS: [(&str, &[Function]); 10] = [
     ("conditions", conditions::FUNCTIONS),
     ("terms", terms::FUNCTIONS),
     ("texts", texts::FUNCTIONS),
     ("changed texts", rewrite::FUNCTIONS),
+    ("sorting", collation::FUNCTIONS),
     ("regular expressions", patterns::FUNCTIONS),
     ("numbers", numbers::FUNCTIONS),
     ("dates and times", times::FUNCTIONS),

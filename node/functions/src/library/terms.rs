@@ -2,7 +2,7 @@
 
 use super::plain;
 use super::texts::{copied, simple};
-use crate::Name::Keyword;
+use crate::Name::{Iri, Keyword};
 use crate::Volatility::{Stable, Volatile};
 use crate::budget::{Budget, Context, Error, OrTypeError, TRIPLE_DEPTH_MAX, chunks, reserve_term};
 use crate::function::Function;
@@ -30,6 +30,7 @@ pub static FUNCTIONS: &[Function] = &[
     plain(Keyword("IRI"), 1..=1, "the IRI with this text, resolved against BASE", iri).with_volatility(Stable),
     plain(Keyword("BNODE"), 0..=1, "a new blank node; in one solution, the same for the same text", blank_node)
         .with_volatility(Volatile),
+    plain(Iri("urn:beam:function:blank-node"), 1..=1, "the blank node that results show with this label", labelled),
     plain(Keyword("STRDT"), 2..=2, "the literal with this text and datatype", typed),
     plain(Keyword("STRLANG"), 2..=2, "the literal with this text and language", tagged),
     plain(Keyword("STRLANGDIR"), 3..=3, "the literal with this text, language and direction", tagged),
@@ -128,6 +129,14 @@ fn blank_node<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, 
     let Some(TermRef::BlankNode(solution)) = solution.term() else { return Err(Error::Type) };
     let hash = blake3::hash(text.as_bytes()).to_hex();
     Ok(Cell::Owned(BlankNode::new_unchecked(format!("{}y{}", solution.as_str(), &hash[..32])).into()))
+}
+
+/// It reads no data. A pattern with the node finds only facts of the graphs that the query may read.
+fn labelled<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
+    let label = simple(&arguments[0])?;
+    reserve_term(label.len(), cx)?;
+    cx.work(label.len() * PARSE_STEPS)?;
+    Ok(Cell::Owned(BlankNode::new(label).ok().or_type_error()?.into()))
 }
 
 fn typed<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {

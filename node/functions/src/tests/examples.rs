@@ -315,3 +315,39 @@ fn groups_are_aggregated() {
     assert_eq!(aggregate(Aggregate::Min, &["2", "01", "'a'"]), "01");
     assert_eq!(aggregate(Aggregate::Max, &["xsd:date('2024-01-01')", "NOW()"]), "2024-01-01^^date");
 }
+
+#[test]
+fn collation_keys_follow_the_alphabet_of_a_language() {
+    let key = |language: &str, text: &str, is_constant| {
+        let arguments = [language, text].map(|text| oxrdf::Literal::from(text).into());
+        call(function("afn:collation"), &arguments, is_constant, &Counter::new()).map(|key| short(Some(key)))
+    };
+    for (language, sorted) in [
+        ("de", " apfel Apfel Äpfel Birne Zebra"),
+        ("", "apfel Äpfel Birne"),
+        ("fi", "tsahurin tšekin tulun töyhtö zeta åland äiti öljy"),
+        ("sv-FI", "zebra år är ör"),
+        ("es", "nube nuez ñu oso"),
+        ("cs", "cena hora chata ikona"),
+        ("tr", "ılık ip"),
+        ("de-u-co-phonebk", "Mueller Müller Muffel"),
+        ("en-u-kn", "a2 a10"),
+        ("zh-classical", "阿 波 次"),
+    ] {
+        for is_constant in [true, false] {
+            let keys = Vec::from_iter(sorted.split(' ').map(|text| key(language, text, is_constant).unwrap()));
+            assert!(keys.is_sorted_by(|a, b| a < b), "{language}: {keys:?}");
+        }
+    }
+    assert!(matches!(key("fi_FI", "a", true), Err(Error::Refused(reason)) if reason.contains("no language tag")));
+    assert_eq!(key("x-klingon", "ä", false), key("", "ä", true));
+    assert_eq!(key("fi", &"東".repeat(5000), true), key("fi", &"東".repeat(9000), true));
+    check(
+        "
+        afn:collation('fi', 'ä'@de) = afn:collation('fi', 'a\u{308}') => true
+        afn:collation('fi', :a) = afn:collation('fi', STR(:a)) => true
+        afn:collation('fi', 10) < afn:collation('fi', 9) => true
+        afn:collation('fi', BNODE()) => -
+        ",
+    );
+}
