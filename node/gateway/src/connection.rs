@@ -7,6 +7,7 @@ use super::tokens::Credential;
 use beam_wire::env::Env;
 use rustix::process::{Resource, getrlimit};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
@@ -50,7 +51,7 @@ impl Connections {
     }
 
     /// Waits for a place for a new connection.
-    pub async fn admit(self: &Arc<Self>) -> Admitted {
+    pub async fn admit(self: &Arc<Self>, from: IpAddr) -> Admitted {
         let place = loop {
             if self.places.available_permits() == 0 {
                 self.evict_idlest();
@@ -59,7 +60,7 @@ impl Connections {
                 break place.expect("it is never closed");
             }
         };
-        let connection = Arc::new(Connection::new(&self.env));
+        let connection = Arc::new(Connection::new(&self.env, from));
         let mut open = lock(&self.open);
         let number = open.last_key_value().map_or(0, |(newest, _)| newest + 1);
         open.insert(number, connection.clone());
@@ -93,6 +94,8 @@ impl Drop for Admitted {
 
 /// What the requests of a connection share.
 pub struct Connection {
+    /// The address of the client, or of its proxy.
+    pub from: IpAddr,
     /// The verified certificate of the client.
     pub certificate: OnceLock<Credential>,
     /// The host that its first request has named.
@@ -114,10 +117,10 @@ struct Activity {
 pub struct Busy(Arc<Connection>);
 
 impl Connection {
-    fn new(env: &Env) -> Connection {
+    fn new(env: &Env, from: IpAddr) -> Connection {
         let activity = Mutex::new(Activity { running: 0, since: env.now(), has_had_request: false });
         let (certificate, host) = (OnceLock::new(), OnceLock::new());
-        Connection { certificate, host, env: env.clone(), activity, eviction: Notify::new() }
+        Connection { from, certificate, host, env: env.clone(), activity, eviction: Notify::new() }
     }
 
     pub fn busy(self: &Arc<Self>) -> Busy {
@@ -180,7 +183,7 @@ mod tests {
             let expires_within = async |connection: &Connection, seconds| {
                 env.timeout(Duration::from_secs(seconds), connection.expired()).await.is_ok()
             };
-            let connection = Arc::new(Connection::new(&env));
+            let connection = Arc::new(Connection::new(&env, [127, 0, 0, 1].into()));
             assert!(expires_within(&connection, 11).await, "it has sent no request");
             let busy = connection.busy();
             assert!(!expires_within(&connection, 10_000).await);

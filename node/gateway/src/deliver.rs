@@ -52,7 +52,7 @@ pub async fn respond(
 fn watched(exchange: &Exchange<'_>, mut chunks: Chunks, held: impl Send + 'static) -> Result<Chunks, Problem> {
     let (env, patience) = (exchange.env().clone(), exchange.timeout()?);
     let (errors, route, is_hasty) = (exchange.errors.clone(), exchange.route, exchange.is_hasty());
-    let busy = exchange.connection.busy();
+    let (busy, record) = (exchange.connection.busy(), exchange.record.clone());
     // None is the end. A channel that closes without it has been given up.
     let (sender, receiver) = mpsc::channel::<Option<Bytes>>(1);
     let feeding = async move {
@@ -63,8 +63,11 @@ fn watched(exchange: &Exchange<'_>, mut chunks: Chunks, held: impl Send + 'stati
                 Err(problem) => break problem,
             };
             let is_end = next.is_none();
-            // The client may send its next request as soon as it sees the end.
-            held.take_if(|_| is_end);
+            if is_end {
+                // The client may send its next request as soon as it sees the end.
+                drop(held.take());
+                record.ended("ok");
+            }
             match env.timeout(patience, sender.send(next)).await {
                 Ok(Ok(())) if !is_end => {}
                 Ok(_) => return,
@@ -75,7 +78,9 @@ fn watched(exchange: &Exchange<'_>, mut chunks: Chunks, held: impl Send + 'stati
             }
         };
         tracing::warn!("a response is aborted: {problem}");
-        errors.count_abort(route, problem.of_hasty_client(is_hasty).cause());
+        let cause = problem.of_hasty_client(is_hasty).cause();
+        errors.count_abort(route, cause);
+        record.ended(cause);
         drop(busy);
     };
     let task = exchange.env().tasks().serve("http.response", feeding);

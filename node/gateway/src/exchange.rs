@@ -1,6 +1,7 @@
 //! What a handler has of its request: the caller, the parameters, the time limit, and the way to the cluster.
 
 use super::access::Caller;
+use super::audit::Record;
 use super::body::header;
 use super::connection::Connection;
 use super::known::Known;
@@ -30,6 +31,7 @@ pub struct Exchange<'g> {
     pub running: &'g Running,
     pub errors: &'g Arc<Errors>,
     pub connection: &'g Arc<Connection>,
+    pub record: &'g Record,
     /// The name of its route in metrics.
     pub route: &'static str,
     pub head: Parts,
@@ -99,16 +101,16 @@ impl Exchange<'_> {
     /// Waits for a place until the time limit. A request first waits within the share of its token, where it holds up no other.
     pub async fn permit(&self, work: Work) -> Result<Permit, Problem> {
         let (deadline, what) = (self.env().now() + self.timeout()?, work.plural());
-        let _of_token = match self.caller.shares() {
-            None => None,
-            Some(shares) => Some(self.env().timeout_at(deadline, shares.enter(work)).await.map_err(|_| {
-                Problem::too_many(format!("{} runs at most {} {what} at once", self.caller, work.for_each_token()))
-            })?),
-        };
+        let mut _of_caller = Vec::new();
+        for shares in self.caller.shares() {
+            let too_many =
+                |_| Problem::too_many(format!("{} runs at most {} {what} at once", self.caller, (shares.places)(work)));
+            _of_caller.push(self.env().timeout_at(deadline, shares.enter(work)).await.map_err(too_many)?);
+        }
         let _of_gateway = self.env().timeout_at(deadline, self.shares.enter(work)).await.map_err(|_| {
             let detail = format!("too many requests: {} {what} run on this gateway", work.in_all());
             Problem::of_code(Code::Overloaded, detail)
         })?;
-        Ok(Permit { _of_token, _of_gateway })
+        Ok(Permit { _of_caller, _of_gateway })
     }
 }

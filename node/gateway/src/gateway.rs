@@ -1,23 +1,26 @@
 //! Starts a gateway, and takes each request through its checks to its handler.
 
-use super::access::{Access, Limits};
-use super::body::{Request, Response, header};
+use super::access::{Access, Caller, Limits, Sender, TokenOptions};
+use super::audit::Record;
+use super::body::{Incoming, Request, Response, header};
 use super::connection::Connection;
 use super::drain::{Drain, DrainOptions};
 use super::exchange::Exchange;
 use super::health::{self, Health};
 use super::known::Known;
+use super::login::{self, Login};
 use super::monitor::Monitor;
 use super::page::{self, Controls, Running};
 use super::parameters::Parameters;
-use super::problem::Problem;
+use super::problem::{Challenge, Problem};
 use super::rights::Right;
 use super::server::Server;
 use super::share::{Shares, Work};
-use super::site::{self, Site};
+use super::site::{self, Readers, Site};
 use super::tokens::TokensError;
 use super::{key, shacl, sparql, store};
 use beam_client::Client;
+use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::traces;
 use beam_control::telemetry::traces::Span;
 use beam_engine::Pool;
@@ -26,9 +29,10 @@ use beam_wire::topology::Topology;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hyper::Method;
+use hyper::body::Body;
 use hyper::header::CONTENT_RANGE;
-use std::net::SocketAddr;
-use std::path::PathBuf;
+use hyper::http::request::Parts;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 /// How a gateway runs.
@@ -38,8 +42,12 @@ pub struct GatewayOptions {
     pub listen: SocketAddr,
     /// Its names and its certificate, and the pages that may use it.
     pub site: Site,
-    /// The file of tokens. Without one, every request may do what the gateway's certificate may.
-    pub tokens: Option<PathBuf>,
+    /// Without tokens, every request may do what the gateway's certificate may.
+    pub tokens: Option<TokenOptions>,
+    /// How its page signs in at an identity provider.
+    pub login: Option<Login>,
+    /// Where it records requests.
+    pub audit: Option<Audit>,
     /// The limits of tokens that have none of their own.
     pub limits: Limits,
     /// How it stops.
@@ -52,13 +60,18 @@ impl GatewayOptions {
     /// Without TLS and tokens.
     pub fn new(listen: SocketAddr) -> GatewayOptions {
         let (site, limits, drain) = Default::default();
-        GatewayOptions { listen, site, tokens: None, limits, drain, controls: None }
+        GatewayOptions { listen, site, tokens: None, login: None, audit: None, limits, drain, controls: None }
     }
 
-    /// Refuses to serve other machines without TLS and tokens.
+    /// Refuses to serve other machines without tokens, or without TLS unless a proxy has that.
     pub fn check(&self) -> Result<(), GatewayError> {
-        let is_guarded = self.site.tls.is_some() && self.tokens.is_some();
-        if is_guarded || self.listen.ip().to_canonical().is_loopback() {
+        let (is_behind_proxy, has_tokens) = (self.site.proxies > 0, self.tokens.is_some());
+        let is_guarded = has_tokens && (is_behind_proxy || self.site.tls.is_some());
+        if is_guarded {
+            Ok(())
+        } else if is_behind_proxy {
+            Err(GatewayError::OpenProxy)
+        } else if self.listen.ip().to_canonical().is_loopback() {
             Ok(())
         } else {
             Err(GatewayError::Exposed(self.listen))
@@ -92,9 +105,13 @@ impl Upstream {
 pub enum GatewayError {
     /// Other machines could use it without a token, or read tokens on the way.
     #[error(
-        "{0} is not a loopback address, so it needs TLS and tokens: run `beam serve` or `beam http` with --tls-cert, --tls-key and --tokens"
+        "{0} is not a loopback address, so it needs TLS and tokens: run `beam serve` or `beam http` with --tls-cert and --tls-key \
+         (or --behind-proxy, if a proxy has the certificate), and with --tokens or --public"
     )]
     Exposed(SocketAddr),
+    /// Every client of a proxy could use it without a token.
+    #[error("--behind-proxy needs --tokens or --public: otherwise all who reach the proxy could change the database")]
+    OpenProxy,
     /// The file of tokens is unusable.
     #[error(transparent)]
     Tokens(#[from] TokensError),
@@ -112,7 +129,7 @@ pub fn start(upstream: Upstream, options: GatewayOptions) -> BoxFuture<'static, 
 
 async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, GatewayError> {
     options.check()?;
-    let GatewayOptions { listen, site, tokens, limits, drain, controls } = options;
+    let GatewayOptions { listen, site, tokens, login, audit, limits, drain, controls } = options;
     let drain = Arc::new(Drain::new(drain));
     let Upstream { topology, clients: [client, status, metrics, health] } = upstream;
     let (env, tls) = (client.env().clone(), site.tls.clone());
@@ -122,6 +139,8 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
         client,
         site,
         access,
+        login,
+        audit,
         monitor,
         controls,
         health: Health::new(health, drain.clone()),
@@ -139,6 +158,8 @@ struct Gateway {
     client: Client,
     site: Site,
     access: Access,
+    login: Option<Login>,
+    audit: Option<Audit>,
     monitor: Monitor,
     controls: Option<Controls>,
     health: Health,
@@ -155,6 +176,7 @@ enum Route {
     Store,
     Shacl,
     Outcome,
+    Login,
     Api,
     Metrics,
     Health,
@@ -172,25 +194,64 @@ impl Route {
             "/metrics" => (Route::Metrics, "/metrics"),
             "/health" => (Route::Health, "/health"),
             "/health/live" => (Route::Liveness, "/health/live"),
+            "/api/login" => (Route::Login, "/api"),
             path if path == "/store" || path.starts_with("/store/") => (Route::Store, "/store"),
             path if path.starts_with("/api/") => (Route::Api, "/api"),
             _ => (Route::Page, "/"),
         }
     }
+
+    /// Whether anonymous callers may use a path of this route, within their rights.
+    fn is_public(self, path: &str) -> bool {
+        matches!(self, Route::Sparql | Route::Store) || (self == Route::Api && page::is_public(path))
+    }
+}
+
+/// What is known of a request before its caller is.
+struct Arrival<'a> {
+    route: Route,
+    name: &'static str,
+    connection: &'a Arc<Connection>,
+    address: IpAddr,
+    /// It has no credential, and the gateway serves such requests.
+    is_public: bool,
+    readers: &'a Readers,
+    record: &'a Record,
 }
 
 impl Gateway {
     async fn answer(self: Arc<Self>, request: Request, connection: Arc<Connection>) -> Response {
         let (env, (route, name)) = (self.client.env(), Route::of(request.uri().path()));
-        let (began, method, origin) =
-            (env.now(), request.method().clone(), self.site.allowed_origin(request.headers()));
-        let parent = header(request.headers(), "traceparent").and_then(traces::parse_traceparent);
+        let (began, method, headers) = (env.now(), request.method().clone(), request.headers());
+        let address = self.site.client_address(headers, connection.from);
+        let is_public = self.access.is_public(&Sender { headers, certificate: connection.certificate.get(), address });
+        let readers = self.site.readers(headers, is_public);
+
+        let parent = header(headers, "traceparent").and_then(traces::parse_traceparent);
         let is_traced = matches!(route, Route::Sparql | Route::Store);
         let mut span = if is_traced { Span::of_request(method.as_str(), name, parent) } else { Span::default() };
-        let routed = span.within(Box::pin(self.route(route, name, request, &connection))).await;
-        let routed = routed.inspect_err(|problem| self.monitor.errors.count(name, problem.cause()));
-        let mut response = routed.unwrap_or_else(Problem::into_response);
-        site::protect(response.headers_mut(), origin);
+        let is_routine =
+            matches!(route, Route::Health | Route::Liveness) || request.uri().path().starts_with("/assets/");
+        let record = match self.audit.as_ref().filter(|_| !is_routine) {
+            Some(audit) => Record::begin(audit, &request, address, span.trace_or(env.random_u128())),
+            None => Record::default(),
+        };
+
+        let arrival =
+            Arrival { route, name, connection: &connection, address, is_public, readers: &readers, record: &record };
+        let mut response = match span.within(Box::pin(self.admit(&arrival, request))).await {
+            Ok(response) => {
+                record.responded(&response, method != Method::HEAD && response.body().size_hint().exact().is_none());
+                response
+            }
+            Err(problem) => {
+                self.monitor.errors.count(name, problem.cause());
+                record.failed(&problem);
+                problem.into_response()
+            }
+        };
+
+        site::protect(response.headers_mut(), readers);
         let (status, took) = (response.status().as_u16(), env.now() - began);
         span.responded(status);
         self.monitor.count(name, status, took);
@@ -198,13 +259,9 @@ impl Gateway {
         response
     }
 
-    async fn route(
-        &self,
-        route: Route,
-        name: &'static str,
-        request: Request,
-        connection: &Arc<Connection>,
-    ) -> Result<Response, Problem> {
+    /// Answers what needs no caller, and passes all else on with its caller.
+    async fn admit(&self, arrival: &Arrival<'_>, request: Request) -> Result<Response, Problem> {
+        let Arrival { route, connection, address, .. } = *arrival;
         let (head, body) = request.into_parts();
         // Load balancers send no Host, or one of their own. A page's preflight request has an Origin.
         let is_preflight = head.method == Method::OPTIONS && head.headers.contains_key("origin");
@@ -213,22 +270,50 @@ impl Gateway {
             Route::Liveness if !is_preflight => return Ok(health::liveness()),
             _ => {}
         }
-        let has_tokens = matches!(self.access, Access::Tokens { .. });
+        let has_tokens = matches!(self.access, Access::Tokens(_));
         let own = self.site.check_host(&head, &connection.host, has_tokens)?;
         // Other sites may link to the page, which has no data.
         if route == Route::Page {
-            return page::asset(&head);
+            return page::asset(&head, self.login.as_ref().and_then(|login| login.origin(&self.access)).as_deref());
         }
-        self.site.check_origin(&head.headers, &own)?;
+        if !arrival.is_public {
+            self.site.check_origin(&head.headers, &own)?;
+        }
         if head.method == Method::OPTIONS {
-            return Ok(site::preflight());
+            return Ok(site::preflight(arrival.readers));
         }
-        let caller = self.access.identify(&head.headers, connection.certificate.get())?;
+        if route == Route::Login {
+            return Ok(login::respond(self.login.as_ref(), &self.access));
+        }
+
+        let sender = Sender { headers: &head.headers, certificate: connection.certificate.get(), address };
+        let challenge = Challenge::for_request(&head.headers);
+        let caller = self.access.identify(&sender).await.map_err(|problem| problem.with_challenge(challenge))?;
+        arrival.record.caller(&caller);
+        let is_anonymous = caller.is_anonymous();
+        let served = self.serve(arrival, caller, head, body, self.site.url.as_ref().unwrap_or(&own).as_str()).await;
+        served.map_err(|problem| if is_anonymous { problem.for_anonymous().with_challenge(challenge) } else { problem })
+    }
+
+    async fn serve(
+        &self,
+        arrival: &Arrival<'_>,
+        caller: Arc<Caller>,
+        head: Parts,
+        body: Incoming,
+        base: &str,
+    ) -> Result<Response, Problem> {
+        let Arrival { route, name, connection, record, .. } = *arrival;
+        let mut parameters = Parameters::default();
+        parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
+        record.parameters(&parameters);
+        if caller.is_anonymous() && !route.is_public(head.uri.path()) {
+            return Err(caller.only_reads());
+        }
         if !head.method.is_safe() && head.headers.contains_key(CONTENT_RANGE) {
             return Err(Problem::invalid("a write cannot be resumed: send the whole body, without Content-Range"));
         }
-        let mut parameters = Parameters::default();
-        parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
+
         let mut exchange = Exchange {
             cluster: &self.client,
             known: &self.known,
@@ -237,11 +322,12 @@ impl Gateway {
             running: &self.running,
             errors: &self.monitor.errors,
             connection,
+            record,
             route: name,
             head,
             parameters,
             caller,
-            base: self.site.url.as_ref().unwrap_or(&own).as_str(),
+            base,
         };
         let reads_all = exchange.caller.has(Right::ReadAll);
         let served = match route {
@@ -249,7 +335,9 @@ impl Gateway {
             Route::Store => Box::pin(store::serve(&exchange, body)).await,
             Route::Shacl => Box::pin(shacl::serve(&exchange, body)).await,
             Route::Outcome => Box::pin(key::outcome(&exchange)).await,
-            Route::Metrics => Box::pin(self.monitor.prometheus(&exchange, self.site.tls.as_deref())).await,
+            Route::Metrics => {
+                Box::pin(self.monitor.prometheus(&exchange, self.site.tls.as_deref(), self.audit.as_ref())).await
+            }
             _ => {
                 let served = Box::pin(page::api(exchange, body, &self.monitor, self.controls.as_ref())).await;
                 return served.map_err(|problem| problem.with_report(reads_all, None));

@@ -25,7 +25,6 @@ const KEY_BYTES_MAX: usize = 255;
 /// What the keys begin with that stand for the id of a transaction.
 const ISSUED: &str = "beam-";
 
-const SHELVES: u64 = 3;
 const DAY: Duration = Duration::from_secs(86_400);
 /// The first sweep comes soon, so that gateways which are restarted often sweep, too.
 const FIRST_SWEEP_AFTER: Duration = Duration::from_secs(60);
@@ -33,7 +32,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(3600);
 
 /// The key of a request.
 pub struct Key {
-    /// Of the key and the name of its token.
+    /// Of the key and the identity of its caller.
     hash: u128,
     /// The transaction that it stands for, if a gateway has issued it.
     pub id: Option<TransactionId>,
@@ -75,8 +74,7 @@ impl Key {
             let detail = format!("an Idempotency-Key has 1 to {KEY_BYTES_MAX} ASCII characters: use a new UUID");
             return Err(Problem::invalid(detail));
         }
-        let token = exchange.caller.token.as_ref().map_or("", |name| name.as_str());
-        Ok(Key { hash: fingerprint([token, text]), id: issued_for(text) })
+        Ok(Key { hash: fingerprint([&exchange.caller.identity(), text]), id: issued_for(text) })
     }
 
     /// The write with this key that the latest version, `now`, includes.
@@ -114,7 +112,7 @@ impl Key {
     /// The receipt to commit with a write.
     pub fn receipt(&self, env: &Env, record: &Record) -> Receipt {
         let text = serde_json::to_string(record).expect("a record has only numbers");
-        Receipt { key: self.hash, shelf: shelf(env.unix_time()), text }
+        Receipt { key: self.hash, shelf: Receipt::shelf_at(env.unix_time()), text }
     }
 }
 
@@ -160,13 +158,9 @@ pub async fn sweep(client: Client) {
     }
 }
 
-fn shelf(unix_time: Duration) -> u8 {
-    (unix_time.as_secs() / DAY.as_secs() % SHELVES) as u8
-}
-
 /// Tomorrow's shelf has the receipts of the day before yesterday.
 fn oldest_shelf(unix_time: Duration) -> u8 {
-    shelf(unix_time + DAY)
+    Receipt::shelf_at(unix_time + DAY)
 }
 
 /// A hash of several texts, which is the same in every release.
@@ -192,7 +186,8 @@ mod tests {
     fn a_receipt_is_kept_for_one_to_two_days() {
         let hour = Duration::from_secs(3600);
         for written in (0..72).map(|hours| hour * hours + hour / 2) {
-            let swept_after = (0..).find(|hours| oldest_shelf(written + hour * *hours) == shelf(written)).unwrap();
+            let swept_after =
+                (0..).find(|hours| oldest_shelf(written + hour * *hours) == Receipt::shelf_at(written)).unwrap();
             assert!((25..=48).contains(&swept_after), "{swept_after} hours after {written:?}");
         }
     }

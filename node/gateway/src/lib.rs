@@ -10,12 +10,14 @@
 //! - one token gets only a [`share`] of what is scarce;
 //! - memory does not grow with a result or an upload, but one statement or JSON-LD document is parsed whole (up to 256 MiB);
 //! - a request whose client has left is dropped, which cancels its calls to the cluster;
-//! - without TLS and tokens it listens on loopback only, and pages of other sites cannot use it.
+//! - without TLS or a proxy, and without tokens, it listens on loopback only;
+//! - pages of other sites can use it only as anonymous callers, who read the present.
 //!
-//! What it never does: it keeps no state of its own, and it does not change the text of a query. Api nodes enforce the rights on graphs.
+//! What it never does: it keeps no data of its own, and it does not change the text of a query. Api nodes enforce the rights on graphs.
 
 pub mod access;
 mod archived;
+mod audit;
 mod body;
 mod connection;
 mod deliver;
@@ -27,6 +29,7 @@ pub mod gateway;
 mod health;
 mod key;
 mod known;
+pub mod login;
 mod monitor;
 mod negotiate;
 pub mod page;

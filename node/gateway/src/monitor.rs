@@ -10,6 +10,7 @@ use super::tls::Tls;
 use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, BackupDetails, Client, ClientError, Past, Suspect};
 use beam_control::expiry::Expiring;
 use beam_control::health::{Health, Reports, diagnose};
+use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::metrics::Failure;
 use beam_control::telemetry::prometheus::{Exposition, MEDIA_TYPE};
 use beam_control::telemetry::{activity, metrics};
@@ -101,7 +102,12 @@ impl Monitor {
     }
 
     /// All metrics. That the cluster does not answer is one of them.
-    pub async fn prometheus(&self, exchange: &Exchange<'_>, tls: Option<&Tls>) -> Result<Response, Problem> {
+    pub async fn prometheus(
+        &self,
+        exchange: &Exchange<'_>,
+        tls: Option<&Tls>,
+        audit: Option<&Audit>,
+    ) -> Result<Response, Problem> {
         exchange.caller.require(Right::Monitor)?;
         let (health, nodes) = futures::join!(self.health(&exchange.caller, |_, health| health), self.metrics());
         let mut exposition = Exposition::new(&self.topology.cluster);
@@ -113,6 +119,9 @@ impl Monitor {
         metrics::of_certificate(&mut exposition, "client", self.client.certificate_expiry());
         if let Some(tls) = tls {
             metrics::of_certificate(&mut exposition, "https", tls.expiry());
+        }
+        if let Some(audit) = audit {
+            metrics::of_audit(&mut exposition, audit.lost_lines());
         }
         metrics::of_gateway(&mut exposition, &self.responses.lock().unwrap_or_else(PoisonError::into_inner));
         metrics::of_failures(&mut exposition, &self.errors.counts());

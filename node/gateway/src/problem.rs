@@ -10,8 +10,8 @@ use beam_rdf::read::ReadError;
 use beam_rdf::write::Triples;
 use beam_rdf::write::WriteError;
 use beam_wire::Code;
-use hyper::StatusCode;
-use hyper::header::{ALLOW, HeaderName, HeaderValue, RETRY_AFTER};
+use hyper::header::{ALLOW, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, StatusCode};
 use serde_json::json;
 
 /// Why a request failed.
@@ -51,6 +51,18 @@ struct Unknown {
     outcome: Option<String>,
 }
 
+/// The ways in which a client is asked to authenticate.
+#[derive(Clone, Copy)]
+pub struct Challenge(&'static str);
+
+impl Challenge {
+    /// For Basic, browsers would open a dialog over the page that asks. Jena 4 fails on a header that begins with Bearer.
+    pub fn for_request(headers: &HeaderMap) -> Challenge {
+        let is_page = headers.contains_key("x-requested-with");
+        Challenge(if is_page { r#"Bearer realm="beam""# } else { r#"Basic realm="beam", Bearer realm="beam""# })
+    }
+}
+
 impl Problem {
     pub fn new(status: StatusCode, code: &'static str, detail: impl Into<String>) -> Problem {
         Problem {
@@ -71,6 +83,10 @@ impl Problem {
 
     pub fn denied(detail: impl Into<String>) -> Problem {
         Problem::of_code(Code::Denied, format!("permission denied: {}", detail.into()))
+    }
+
+    pub fn unauthenticated(detail: impl Into<String>) -> Problem {
+        Problem::new(StatusCode::UNAUTHORIZED, "unauthenticated", detail)
     }
 
     pub fn not_found(detail: impl Into<String>) -> Problem {
@@ -129,6 +145,22 @@ impl Problem {
     pub fn with(mut self, name: HeaderName, value: &'static str) -> Problem {
         self.headers.push((name, value));
         self
+    }
+
+    /// Asks an anonymous caller for a token, where one might help. Java's clients send their password only after a 401.
+    pub fn for_anonymous(self) -> Problem {
+        if !self.is(Code::Denied) {
+            return self;
+        }
+        Problem::unauthenticated(format!(
+            "{}. Send a token, which an operator makes with `beam token create`",
+            self.detail
+        ))
+    }
+
+    /// Names the ways to authenticate, if that is the problem.
+    pub fn with_challenge(self, challenge: Challenge) -> Problem {
+        if self.status == StatusCode::UNAUTHORIZED { self.with(WWW_AUTHENTICATE, challenge.0) } else { self }
     }
 
     /// Says how to learn the outcome, if it is unknown. `own` is the key of the request, and `url` that of `/outcome`.

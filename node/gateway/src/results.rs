@@ -1,5 +1,6 @@
 //! A result as the body of a response: serialized and compressed chunk by chunk, as fast as the client reads.
 
+use super::audit::Record;
 use super::body::Response;
 use super::encoding::Coding;
 use super::exchange::Exchange;
@@ -43,7 +44,7 @@ pub async fn respond(exchange: &Exchange<'_>, answer: Answer, held: impl Send + 
             (media_type, Serializer::Triples(Box::new(Triples::start(format, output).with_prefixes(prefixes))))
         }
     };
-    let mut chunks = Chunks { answer, serializer: Some(serializer), text };
+    let mut chunks = Chunks { answer, serializer: Some(serializer), text, rows: 0, record: exchange.record.clone() };
     let first = chunks.next().await?;
     if chunks.has_ended() {
         return coding.respond(media_type, first);
@@ -68,6 +69,8 @@ struct Chunks {
     /// None after the last row.
     serializer: Option<Serializer>,
     text: Text,
+    rows: u64,
+    record: Record,
 }
 
 impl Chunks {
@@ -77,11 +80,13 @@ impl Chunks {
             match self.answer.next().await? {
                 Some(row) => {
                     serializer.write(row)?;
+                    self.rows += 1;
                     self.serializer = Some(serializer);
                 }
                 None => serializer.finish()?,
             }
         }
+        self.record.rows(self.rows);
         Ok(std::mem::take(&mut self.text.bytes()))
     }
 

@@ -19,6 +19,8 @@ pub enum Right {
     WriteAll,
     ChangeSettings,
     ChangeShapes,
+    /// To read earlier versions, and the history.
+    ReadPast,
     /// To see metrics and the state of the cluster.
     Monitor,
     /// To see and cancel the queries of others, whose texts may quote any graph, and to stop datacenters.
@@ -49,6 +51,8 @@ impl Caller {
             }
             Right::ChangeSettings => self.may_write(Some(&graph(SETTINGS_GRAPH))),
             Right::ChangeShapes => self.may_write(Some(&graph(SHAPES_GRAPH))),
+            Right::ReadPast | Right::Monitor if self.is_anonymous() => Err(self.only_reads()),
+            Right::ReadPast => Ok(()),
             Right::Monitor if self.monitor || self.has(Right::ReadAll) => Ok(()),
             Right::Monitor => self.check_role(ClientRole::Admin),
             Right::Operate => {
@@ -83,9 +87,17 @@ impl Caller {
         if self.role < ClientRole::Admin { statement.protect_settings() } else { statement }
     }
 
+    /// The refusal of whatever an anonymous caller may not do.
+    pub fn only_reads(&self) -> Problem {
+        Problem::denied(format!("{self} is limited to queries and graphs of the present version"))
+    }
+
     fn check_role(&self, role: ClientRole) -> Result<(), Problem> {
         if self.role >= role {
             return Ok(());
+        }
+        if self.is_anonymous() {
+            return Err(self.only_reads());
         }
         let own = if self.monitor { "monitor".to_owned() } else { self.role.to_string() };
         Err(Problem::denied(format!("this needs the role {role}, and {self} has the role {own}")))

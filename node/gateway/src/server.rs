@@ -110,7 +110,7 @@ impl Serving {
         loop {
             match listener.accept().await {
                 Ok((socket, from)) => {
-                    let admitted = connections.admit().await;
+                    let admitted = connections.admit(from.ip().to_canonical()).await;
                     let serving = self.clone().serve(socket, admitted.connection.clone());
                     let until_evicted = async move {
                         tokio::select! { biased;

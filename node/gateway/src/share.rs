@@ -50,22 +50,26 @@ impl Work {
     }
 }
 
-/// The places for each kind of work, of a gateway or of a token.
-pub struct Shares([Arc<Semaphore>; Work::ALL.len()]);
+/// The places for each kind of work, of a gateway, a token or an address.
+pub struct Shares {
+    /// How many there are.
+    pub places: fn(Work) -> usize,
+    free: [Arc<Semaphore>; Work::ALL.len()],
+}
 
 impl Shares {
     pub fn new(places: fn(Work) -> usize) -> Shares {
-        Shares(Work::ALL.map(|work| Arc::new(Semaphore::new(places(work)))))
+        Shares { places, free: Work::ALL.map(|work| Arc::new(Semaphore::new(places(work)))) }
     }
 
     /// Waits for a place.
     pub async fn enter(&self, work: Work) -> OwnedSemaphorePermit {
-        self.0[work as usize].clone().acquire_owned().await.expect("it is never closed")
+        self.free[work as usize].clone().acquire_owned().await.expect("it is never closed")
     }
 }
 
-/// Counts work against its token and its gateway while this exists.
+/// Counts work against its caller and its gateway while this exists.
 pub struct Permit {
-    pub _of_token: Option<OwnedSemaphorePermit>,
+    pub _of_caller: Vec<OwnedSemaphorePermit>,
     pub _of_gateway: OwnedSemaphorePermit,
 }

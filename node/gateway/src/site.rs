@@ -10,6 +10,7 @@ use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, StatusCode, Version};
 use std::borrow::Cow;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, OnceLock};
 use url::{Host, Url};
 
@@ -22,9 +23,33 @@ pub struct Site {
     pub origins: Vec<String>,
     /// Its certificate, whose names it accepts.
     pub tls: Option<Arc<Tls>>,
+    /// How many proxies each request has passed. With any, the gateway believes what they say of its host, scheme and sender.
+    pub proxies: u8,
+}
+
+/// Which other pages may read a response.
+pub(super) enum Readers {
+    None,
+    Origin(HeaderValue),
+    All,
 }
 
 impl Site {
+    /// The address of the client. Each proxy appends its own client to `X-Forwarded-For`, so entries before theirs may be lies.
+    pub(super) fn client_address(&self, headers: &HeaderMap, peer: IpAddr) -> IpAddr {
+        let Some(later_entries) = self.proxies.checked_sub(1) else { return peer };
+        let lines = headers.get_all("x-forwarded-for").iter().rev();
+        let entry = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b',')).nth(later_entries.into());
+        let parse = |text: &str| text.parse().ok().or_else(|| Some(text.parse::<SocketAddr>().ok()?.ip()));
+        entry.and_then(|entry| parse(str::from_utf8(entry).ok()?.trim())).unwrap_or(peer)
+    }
+
+    fn scheme(&self, headers: &HeaderMap) -> &'static str {
+        let is_forwarded_https =
+            || header(headers, "x-forwarded-proto").is_some_and(|first| first.starts_with("https"));
+        if self.tls.is_some() || (self.proxies > 0 && is_forwarded_https()) { "https" } else { "http" }
+    }
+
     /// Checks the host that a request names, and returns the URL of that host. `first` keeps that of a connection's first request.
     ///
     /// nginx sends the name of its `upstream` block, such as `beam`. A name without a dot is accepted where it cannot serve another
@@ -37,13 +62,16 @@ impl Site {
     ) -> Result<Cow<'c, Url>, Problem> {
         let host = head.uri.authority().map(|authority| authority.as_str()).or(header(&head.headers, header::HOST));
         let is_plain = |host: &&str| host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte));
-        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        let scheme = self.scheme(&head.headers);
         let parse = || Url::parse(&format!("{scheme}://{}", host.filter(is_plain)?)).ok().map(Cow::Owned);
-        let url = first.get().filter(|url| Some(url.authority()) == host).map(Cow::Borrowed).or_else(parse);
+        let is_same = |url: &&Url| Some(url.authority()) == host && url.scheme() == scheme;
+        let url = first.get().filter(is_same).map(Cow::Borrowed).or_else(parse);
         let url = url.ok_or_else(|| Problem::invalid("the Host header is missing or invalid"))?;
         first.get_or_init(|| Url::clone(&url));
         let may_be_upstream = has_tokens || head.version == Version::HTTP_10;
         match url.host() {
+            // The proxy decides which names lead here, and the gateway has tokens.
+            _ if self.proxies > 0 => Ok(url),
             Some(Host::Domain(name)) if may_be_upstream && !name.contains('.') => Ok(url),
             Some(Host::Domain(name)) if !self.has_name(name) => Err(Problem::denied(format!(
                 "{name} is not a name of this server. Use its IP address, or start the gateway with --url and its public URL. \
@@ -73,20 +101,30 @@ impl Site {
     }
 
     /// The origin of a request from another page that is allowed.
-    pub(super) fn allowed_origin(&self, headers: &HeaderMap) -> Option<HeaderValue> {
+    fn allowed_origin(&self, headers: &HeaderMap) -> Option<HeaderValue> {
         headers.get(header::ORIGIN).filter(|origin| self.origins.iter().any(|allowed| allowed == *origin)).cloned()
+    }
+
+    /// Which other pages may read the response to a request.
+    pub(super) fn readers(&self, headers: &HeaderMap, is_public: bool) -> Readers {
+        match self.allowed_origin(headers) {
+            Some(origin) => Readers::Origin(origin),
+            None if is_public => Readers::All,
+            None => Readers::None,
+        }
     }
 }
 
 /// The response to OPTIONS, which browsers send without a token.
-pub(super) fn preflight() -> Response {
+pub(super) fn preflight(readers: &Readers) -> Response {
     const METHODS: &str = "GET, HEAD, POST, PUT, DELETE, OPTIONS";
+    // The wildcard does not include Authorization, so only the allowed origins can send a token.
+    let headers = if matches!(readers, Readers::All) { "*" } else { "Authorization, *" };
     let mut response = empty(StatusCode::NO_CONTENT);
     for (name, value) in [
         ("allow", METHODS),
         ("access-control-allow-methods", METHODS),
-        // The wildcard does not include Authorization.
-        ("access-control-allow-headers", "Authorization, *"),
+        ("access-control-allow-headers", headers),
         ("access-control-allow-private-network", "true"),
         ("access-control-max-age", "600"),
     ] {
@@ -97,17 +135,47 @@ pub(super) fn preflight() -> Response {
 
 /// Adds what browsers and caches must know of every response: that it is data unless it says otherwise, on which headers it may
 /// depend, and which other page may read it.
-pub(super) fn protect(headers: &mut HeaderMap, allowed_origin: Option<HeaderValue>) {
+pub(super) fn protect(headers: &mut HeaderMap, readers: Readers) {
     let value = HeaderValue::from_static;
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, value("nosniff"));
     headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(value("default-src 'none'; frame-ancestors 'none'"));
     headers.entry(header::CACHE_CONTROL).or_insert(value("no-store"));
     headers.insert(header::VARY, value("Accept, Accept-Encoding, Beam-At, Beam-Session, Origin"));
-    if let Some(origin) = allowed_origin {
-        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-        headers.insert(
-            header::ACCESS_CONTROL_EXPOSE_HEADERS,
-            value("Beam-Version, Beam-Session, Beam-Time, ETag, Idempotent-Replayed, Location, Preference-Applied, Retry-After"),
-        );
+    let origin = match readers {
+        Readers::None => return,
+        Readers::Origin(origin) => origin,
+        Readers::All => value("*"),
+    };
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+    headers.insert(
+        header::ACCESS_CONTROL_EXPOSE_HEADERS,
+        value("Beam-Version, Beam-Session, Beam-Time, ETag, Idempotent-Replayed, Location, Preference-Applied, Retry-After"),
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_entries_of_its_proxies_name_the_client() {
+        let peer = "10.0.0.1".parse().unwrap();
+        let table = [
+            (0, &["192.0.2.1"][..], "10.0.0.1"),
+            (1, &["192.0.2.9, 192.0.2.1"], "192.0.2.1"),
+            (1, &["ä", "192.0.2.1:443"], "192.0.2.1"),
+            (1, &["ä, 2001:db8::1"], "2001:db8::1"),
+            (2, &["192.0.2.9, 192.0.2.1", "10.0.0.2"], "192.0.2.1"),
+            (2, &["192.0.2.1"], "10.0.0.1"),
+            (1, &["unknown"], "10.0.0.1"),
+        ];
+        for (proxies, lines, expected) in table {
+            let mut headers = HeaderMap::new();
+            for line in lines {
+                headers.append("x-forwarded-for", HeaderValue::from_bytes(line.as_bytes()).unwrap());
+            }
+            let address = Site { proxies, ..Site::default() }.client_address(&headers, peer);
+            assert_eq!(address.to_string(), expected, "{proxies} {lines:?}");
+        }
     }
 }

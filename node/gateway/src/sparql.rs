@@ -153,6 +153,9 @@ fn parameter_of(headers: &HeaderMap) -> Result<Option<&'static str>, Problem> {
 pub fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e str)>, Problem> {
     let (query, update) = (exchange.parameters.one("query")?, exchange.parameters.one("update")?);
     TextTooLong::check(query.or(update).map_or(0, str::len)).map_err(ClientError::from)?;
+    if let Some(text) = query.or(update) {
+        exchange.record.text(if query.is_some() { "query" } else { "update" }, text);
+    }
     match (query, update) {
         (Some(_), Some(_)) => Err(Problem::invalid("the request has a query and an update: send only one")),
         (Some(query), None) => Ok(Some((Request::Query, query))),

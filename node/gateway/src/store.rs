@@ -155,6 +155,7 @@ async fn write(exchange: &Exchange<'_>, target: &Target, body: Incoming) -> Resu
         None => Uploaded::default(),
     };
     let (facts, has_created) = (uploaded.facts, is_new && uploaded.has_triples);
+    exchange.record.rows(facts);
     let record = Record { id, request: request(exchange, &uploaded), facts, has_created };
     let timeout = exchange.caller.limits.commit_timeout(facts);
     let written = write.commit(look, Change::Upload(&mut transaction), record, timeout).await?;

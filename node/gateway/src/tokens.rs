@@ -2,6 +2,7 @@
 //!
 //! A secret has 256 random bits, so a fast hash without a salt hides it.
 
+use crate::access::jwt::Keys;
 use beam_client::GraphSet;
 use beam_wire::env::Env;
 use beam_wire::{ClientRole, Name};
@@ -11,10 +12,12 @@ use std::io::{self, Write};
 use std::num::NonZero;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
 use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use url::{Host, Url};
 
 const FORMAT: u32 = 1;
 
-/// What the holder of a secret, or of a client certificate, may do. Unknown keys are refused: they may be restrictions.
+/// What the holder of a credential may do. Unknown keys are refused: they may be restrictions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Token {
@@ -38,14 +41,95 @@ pub struct Token {
     pub limits: TokenLimits,
 }
 
-/// A BLAKE3 hash in hex.
+impl Token {
+    /// The rights of everybody at a public gateway whose file has no anonymous token.
+    pub(crate) fn public() -> Token {
+        Token {
+            name: Name::new("anonymous").expect("it is a valid name"),
+            credential: Credential::Anonymous,
+            role: ClientRole::Reader,
+            read: None,
+            write: None,
+            federate: false,
+            monitor: false,
+            limits: TokenLimits::default(),
+        }
+    }
+}
+
+/// What a caller presents. Earlier releases refuse a file with anything but hashes.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Credential {
-    /// Of a secret.
+    /// The BLAKE3 hash of a secret, in hex.
     SecretHash(String),
-    /// Of a certificate in DER.
+    /// That of a certificate in DER.
     CertificateHash(String),
+    /// Nothing.
+    Anonymous,
+    /// A JWT.
+    Issuer(Issuer),
+}
+
+/// The JWTs of an identity provider that get the rights of a token.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Issuer {
+    /// Their `iss`, exactly.
+    pub url: String,
+    /// Their `aud`, or a member of it.
+    pub audience: String,
+    /// They have all of these.
+    pub claims: Vec<Claim>,
+    /// A file with the keys of the issuer, relative to the file of tokens. Without one, the issuer is asked.
+    pub jwks: Option<PathBuf>,
+}
+
+/// A value that a JWT must have, alone or in a list.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Claim {
+    /// Its place, as a JSON pointer (RFC 6901).
+    pub pointer: String,
+    /// A string, or the JSON of a number or a Boolean.
+    pub value: String,
+}
+
+impl FromStr for Claim {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Claim, Self::Err> {
+        let parts = text.split_once('=').filter(|(pointer, value)| pointer.starts_with('/') && !value.is_empty());
+        let (pointer, value) = parts.ok_or("write a JSON pointer and a value, such as /groups=editors")?;
+        Ok(Claim { pointer: pointer.to_owned(), value: value.to_owned() })
+    }
+}
+
+/// Parses a URL of an identity provider. Anybody on the way could replace keys that come without TLS.
+pub fn check_provider_url(text: &str) -> Result<Url, &'static str> {
+    let is_loopback = |url: &Url| match url.host() {
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        host => host == Some(Host::Domain("localhost")),
+    };
+    let is_safe = |url: &Url| url.scheme() == "https" || (url.scheme() == "http" && is_loopback(url));
+    Url::parse(text).ok().filter(is_safe).ok_or("an identity provider needs an https:// URL, or http:// on loopback")
+}
+
+/// The place of a file that the file of tokens names.
+pub fn beside(tokens: &Path, named: &Path) -> PathBuf {
+    tokens.parent().unwrap_or(tokens).join(named)
+}
+
+/// The JWK set in a file, which has at least one key for signatures.
+pub fn read_keys(file: &Path) -> Result<serde_json::Value, String> {
+    let failed = |why: &dyn std::fmt::Display| format!("cannot use {}: {why}", file.display());
+    let bytes = fs::read(file).map_err(|error| failed(&error))?;
+    let set = serde_json::from_str(&encoding_rs::UTF_8.decode(&bytes).0).map_err(|error| failed(&error))?;
+    if Keys::of(&set).map_err(|why| failed(&why))?.is_empty() {
+        return Err(failed(&"it has no RSA, EC or Ed25519 key for signatures"));
+    }
+    Ok(set)
 }
 
 impl Credential {

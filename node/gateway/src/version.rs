@@ -5,6 +5,7 @@ use super::exchange::Exchange;
 use super::known::State;
 use super::negotiate;
 use super::problem::Problem;
+use super::rights::Right;
 use super::tag::{Resource, Tag, Tags, parse_version};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::time::When;
@@ -59,6 +60,9 @@ impl Reading {
         let (headers, session) = (&exchange.head.headers, Session::of(exchange)?);
         let at = exchange.parameters.one("at")?.or(header(headers, AT));
         let when = at.map(|at| parse_when("at", at)).transpose()?;
+        if let Some(when) = when {
+            check_past(exchange, when).await?;
+        }
         let time = when.and_then(|when| when.time(exchange.cluster.now()));
         let position = match (time.map(When::Time).or(when), session.0) {
             (None | Some(When::Recent), Some(seen)) => Position::AtLeast(seen),
@@ -130,6 +134,20 @@ impl Reading {
         let state = State { version, log: self.log };
         Tag { state, resource: self.resource, variant: self.variant.unwrap_or_default() }
     }
+}
+
+/// Refuses an earlier version to a caller who may only read the present. That caller may still name the present one.
+async fn check_past(exchange: &Exchange<'_>, when: When) -> Result<(), Problem> {
+    let Err(refusal) = exchange.caller.require(Right::ReadPast) else { return Ok(()) };
+    let is_present = match when {
+        When::Latest | When::Recent => true,
+        When::Index(epoch, index) => {
+            let present = resolve(exchange, Position::Recent).await?.version;
+            epoch.is_none_or(|epoch| epoch == present.epoch) && index >= present.index
+        }
+        _ => false,
+    };
+    if is_present { Ok(()) } else { Err(refusal) }
 }
 
 /// The value of a parameter that names a version.

@@ -98,6 +98,7 @@ fn remains(erasure: &Erasure) -> Vec<&'static str> {
         "the log of a restore from an earlier base, until a running writer or `beam backup URL --base-every 0s` adds one",
         "standbys, until they reach this version; those of an older release, until their history has passed",
         "the disks of removed nodes, and files that a recovery has set aside",
+        "audit files that were written with --audit-text",
         "log lines, and the histories of shells and browsers, that quote it",
         "the receipts of writes with an Idempotency-Key, as a hash of the whole request, for up to two days",
         "free blocks of the file systems, and their snapshots",

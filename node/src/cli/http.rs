@@ -1,26 +1,38 @@
 //! `beam http`: runs a gateway.
 
+use super::audit::AuditArgs;
 use super::connect::{Connection, topology_at};
 use super::logging::note;
 use super::signals::{StopSignals, hangups};
 use super::threads::Process;
-use super::{service, with_port_hint};
+use super::{duration, service, with_port_hint};
 use anyhow::{Context, Result, ensure};
-use beam_gateway::access::Limits;
+use beam_control::telemetry::audit::AuditFile;
+use beam_gateway::access::{Limits, TokenOptions};
 use beam_gateway::drain::DrainOptions;
+use beam_gateway::gateway;
 use beam_gateway::gateway::{GatewayOptions, Upstream};
+use beam_gateway::login::Login;
 use beam_gateway::site::Site;
 use beam_gateway::tls::{Tls, TlsFiles};
-use beam_gateway::{gateway, tokens};
+use beam_gateway::tokens::{self, Credential, TokensError};
 use beam_wire::env::Env;
+use beam_wire::env::dns::Resolver;
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZero;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use url::Url;
 
 pub const DEFAULT_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7080);
+
+/// The file of tokens, unless an option names one.
+pub const DEFAULT_TOKENS: &str = "tokens.json";
+
+/// A longer time would overflow a deadline.
+const TRANSFER_TIMEOUT_MAX: Duration = Duration::from_secs(u32::MAX as u64);
 
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |timeout| timeout.help("Time limit of a query or an update, unless its token has one")))]
@@ -34,7 +46,7 @@ pub struct Args {
 /// How a gateway listens, whom it serves, and how it stops.
 #[derive(clap::Args)]
 pub struct GatewayArgs {
-    /// Where to listen; by default 127.0.0.1:7080. All but loopback addresses need --tls-cert, --tls-key and --tokens
+    /// Where to listen; by default 127.0.0.1:7080. All but loopback addresses need TLS or --behind-proxy, and --tokens or --public
     #[arg(long, value_name = "ADDRESS", value_parser = address)]
     pub listen: Option<SocketAddr>,
     /// The certificate for HTTPS, with its chain, in PEM
@@ -46,6 +58,21 @@ pub struct GatewayArgs {
     /// Require a token of this file, which `beam token` writes
     #[arg(long, env = "BEAM_TOKENS", value_name = "FILE")]
     tokens: Option<PathBuf>,
+    /// Let everybody read the present without a token, from any origin. Writes need a token of --tokens, by default tokens.json.
+    /// `beam token create NAME --anonymous` chooses graphs and limits
+    #[arg(long)]
+    public: bool,
+    /// Allow plain HTTP on any address, and believe X-Forwarded-For and X-Forwarded-Proto. COUNT proxies in a row; by default 1
+    #[arg(long, value_name = "COUNT", num_args = 0..=1, require_equals = true, default_missing_value = "1")]
+    behind_proxy: Option<NonZero<u8>>,
+    /// Let the web page sign in at the first issuer of the tokens, as this public client
+    #[arg(long, value_name = "ID")]
+    login_client: Option<String>,
+    /// A further parameter of the page's request to that issuer, such as scope, resource or audience; may be repeated
+    #[arg(long, requires = "login_client", value_name = "NAME=VALUE", value_parser = parameter)]
+    login_parameter: Vec<(String, String)>,
+    #[command(flatten)]
+    pub audit: AuditArgs,
     /// The authorities of client certificates that are tokens, in PEM
     #[arg(long, requires_all = ["tls_cert", "tokens"], value_name = "FILE")]
     client_ca: Option<PathBuf>,
@@ -54,15 +81,15 @@ pub struct GatewayArgs {
     url: Option<Url>,
     #[command(flatten)]
     origins: Origins,
-    /// When stopping, keep serving for this long while /health fails; by default 7, or 0 if nothing checks /health
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    /// When stopping, keep serving for this long while /health fails; by default 7s, or 0 if nothing checks /health
+    #[arg(long, value_name = "DURATION", value_parser = drain_time)]
     drain_delay: Option<Duration>,
-    /// After that, wait this long for running requests; by default 60
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    /// After that, wait this long for running requests; by default 60s
+    #[arg(long, value_name = "DURATION", value_parser = drain_time)]
     drain_timeout: Option<Duration>,
-    /// Time limit for reading or writing a whole graph, unless its token has one
-    #[arg(long, default_value_t = Limits::default().transfer_timeout.as_secs() as u32, value_name = "SECONDS")]
-    transfer_timeout: u32,
+    /// Time limit for reading or writing a whole graph, unless its token has one; by default 1h
+    #[arg(long, value_name = "DURATION", value_parser = duration::parse)]
+    transfer_timeout: Option<Duration>,
     #[command(
         flatten,
         next_help_heading = "Limits of tokens that have none (by default 256 requests, 1024 MiB of body)"
@@ -71,38 +98,56 @@ pub struct GatewayArgs {
 }
 
 impl GatewayArgs {
-    /// Refuses what would keep the gateway from starting, before anything else is started.
-    pub fn check(&self) -> Result<()> {
-        if self.tls_cert.is_none() || self.tokens.is_none() {
-            GatewayOptions::new(self.listen.unwrap_or(DEFAULT_ADDRESS)).check()?;
-        }
-        if let Some(file) = &self.tokens {
-            tokens::read(file)?;
-        }
-        Ok(())
-    }
-
-    /// The options of the gateway, with its certificate read.
-    pub fn options(&self, env: &Env) -> Result<GatewayOptions> {
+    /// The options of the gateway, with its certificate read. It refuses what would keep the gateway from starting.
+    /// `state` is a directory that the gateway may write.
+    pub fn options(&self, env: &Env, state: Option<&Path>) -> Result<GatewayOptions> {
         let files = self.tls_cert.clone().zip(self.tls_key.clone());
         let files = files.map(|(certificate, key)| TlsFiles { certificate, key, client_ca: self.client_ca.clone() });
         let site = Site {
             url: self.url.clone(),
             origins: self.origins.allow_origin.clone(),
             tls: files.map(|files| Tls::load(env, files)).transpose()?,
+            proxies: self.behind_proxy.map_or(0, NonZero::get),
         };
+        let tokens = self.tokens.clone().or(self.public.then(|| DEFAULT_TOKENS.into())).map(|file| TokenOptions {
+            file,
+            is_optional: self.tokens.is_none(),
+            is_public: self.public,
+            state: state.map(Path::to_owned),
+        });
+        let login = self.login_client.clone().map(|client| Login { client, parameters: self.login_parameter.clone() });
+
         let defaults = GatewayOptions::new(self.listen.unwrap_or(DEFAULT_ADDRESS));
+        let transfer_timeout = self.transfer_timeout.unwrap_or(defaults.limits.transfer_timeout);
         let limits = Limits {
             queries: self.limits.queries.map_or(defaults.limits.queries, NonZero::get),
-            transfer_timeout: Duration::from_secs(self.transfer_timeout.into()),
+            transfer_timeout: transfer_timeout.min(TRANSFER_TIMEOUT_MAX),
             memory_bytes: self.limits.memory_bytes.map(NonZero::get),
             body_bytes: self.limits.body_bytes.map_or(defaults.limits.body_bytes, NonZero::get),
             ..defaults.limits
         };
         let timeout = self.drain_timeout.unwrap_or(defaults.drain.timeout);
         let drain = DrainOptions { delay: self.drain_delay, timeout };
-        Ok(GatewayOptions { site, tokens: self.tokens.clone(), limits, drain, ..defaults })
+
+        let options = GatewayOptions { site, tokens, login, limits, drain, ..defaults };
+        options.check()?;
+        check_tokens(&options)?;
+        Ok(options)
     }
+}
+
+fn check_tokens(options: &GatewayOptions) -> Result<()> {
+    let tokens = match options.tokens.as_ref().map(|own| (tokens::read(&own.file), own.is_optional)) {
+        None | Some((Err(TokensError::Missing(_)), true)) => Vec::new(),
+        Some((read, _)) => read?,
+    };
+    let has_provider =
+        tokens.iter().any(|token| matches!(&token.credential, Credential::Issuer(issuer) if issuer.jwks.is_none()));
+    ensure!(
+        has_provider || options.login.is_none(),
+        "--login-client needs a token with an identity provider in --tokens: run `beam token create NAME --issuer URL --audience NAME`"
+    );
+    Ok(())
 }
 
 /// Pages of other sites.
@@ -128,11 +173,16 @@ pub struct LimitArgs {
 }
 
 pub fn run(args: Args) -> Result<()> {
-    args.gateway.check()?;
     service::allow_many_files();
     Process::Gateway.runtime()?.block_on(async {
         let mut signals = StopSignals::listen()?;
         let connection = &args.connection;
+        let process = Env::real(Arc::new(Resolver::new(&[])?));
+        let mut options = args.gateway.options(&process, None)?;
+        let audit = args.gateway.audit.open(&process)?;
+        options.audit = audit.as_ref().map(AuditFile::audit);
+        options.limits.timeout = connection.limit();
+
         let hangups = hangups()?;
         let topology = LiveTopology::new(topology_at(&connection.topology)?);
         let open = async || {
@@ -144,8 +194,6 @@ pub fn run(args: Args) -> Result<()> {
         let env = upstream.env().clone();
         let file = TopologyFile { path: connection.topology.clone(), topology, own: Vec::new() };
         let _following = env.tasks().serve("topology.follow", file.follow(env.clone(), hangups));
-        let mut options = args.gateway.options(&env)?;
-        options.limits.timeout = connection.limit();
         let started = gateway::start(upstream, options).await;
         let server = started.map_err(|error| with_port_hint(error.into(), "Choose another port with --listen"))?;
         note(format_args!("Web page: {0}/   SPARQL endpoint: {0}/sparql", server.url()));
@@ -175,13 +223,21 @@ fn web_url(text: &str) -> Result<Url> {
 }
 
 fn origin(text: &str) -> Result<String> {
-    ensure!(!text.contains('*'), "name each origin: with a wildcard, other sites could act for the user of a browser");
+    ensure!(
+        !text.contains('*'),
+        "name each origin: with a wildcard, other sites could act for the user of a browser. --public lets all of them read"
+    );
     Ok(web_url(text)?.origin().ascii_serialization())
 }
 
-fn seconds(text: &str) -> Result<Duration> {
-    let seconds = text.parse::<f64>().ok().filter(|seconds| (0.0..=86_400.0).contains(seconds));
-    seconds.map(Duration::from_secs_f64).context("write a number of seconds from 0 to 86400")
+fn parameter(text: &str) -> Result<(String, String)> {
+    let (name, value) = text.split_once('=').context("write a name and a value, such as audience=beam")?;
+    Ok((name.to_owned(), value.to_owned()))
+}
+
+fn drain_time(text: &str) -> Result<Duration, String> {
+    let time = Some(duration::parse(text)?).filter(|time| time.as_secs_f64() <= 86_400.0);
+    time.ok_or_else(|| "write a duration of at most 24h".to_owned())
 }
 
 fn mebibytes(text: &str) -> Result<NonZero<u64>> {

@@ -4,6 +4,7 @@
 //! data, 4 unavailable or timed out, 5 permission denied.
 
 mod allow;
+mod audit;
 mod backup;
 mod bucket;
 mod cert;
@@ -22,6 +23,7 @@ mod erase;
 mod examples;
 mod export;
 mod from_backup;
+mod help;
 mod history;
 mod http;
 mod index;
@@ -39,6 +41,8 @@ mod plan;
 mod plural;
 mod queries;
 mod query;
+mod remote;
+mod report;
 mod restoring;
 mod revert;
 mod serve;
@@ -94,7 +98,7 @@ BEAM_LOG sets the log level: BEAM_LOG=info beam serve";
 
 #[derive(Subcommand)]
 enum Command {
-    /// Run a database in this directory, with its web page and SPARQL endpoint, until Ctrl-C
+    /// Run a database in this directory, with its web page and SPARQL endpoint
     Serve(Box<serve::Args>),
     /// Demonstrate the loss of a datacenter on this machine
     Demo(demo::Args),
@@ -105,11 +109,11 @@ enum Command {
     /// Serve SPARQL over HTTP, the web page and metrics
     Http(Box<http::Args>),
     /// Load RDF files or URLs
-    Load(load::Args),
+    Load(Remote<load::Args>),
     /// Run a SPARQL query
-    Query(query::Args),
+    Query(Remote<query::Args>),
     /// Run a SPARQL update as one transaction
-    Update(update::Args),
+    Update(Remote<update::Args>),
     /// Commit the inserts and deletes of a patch file as one transaction
     Patch(patch::Args),
     /// Run SPARQL queries and updates at a prompt, or from a pipe
@@ -120,7 +124,7 @@ enum Command {
     History(history::Args),
     /// Undo transactions by a new one, and keep later work
     Revert(revert::Args),
-    /// Show and change the settings of the database: the default graph, inference, and prefixes
+    /// Show and change the settings: the default graph, inference, and prefixes
     Config(config::Args),
     /// Add, list and drop indexes for full-text search
     Index(index::Args),
@@ -138,7 +142,7 @@ enum Command {
     Backup(Box<continuous::Args>),
     /// Check every file of a database backup
     VerifyBackup(backup::VerifyArgs),
-    /// Unpack a directory backup for one node (offline); --restore-from of serve and node restores any backup
+    /// Unpack a directory backup offline; usually, use --restore-from of serve or node
     Restore(restoring::RestoreArgs),
     /// Check that all replicas hold the same data
     Verify(verify::Args),
@@ -160,15 +164,28 @@ enum Command {
     Man(man::Args),
 }
 
+// The arguments of a command that also works through a gateway.
+#[derive(clap::Args)]
+struct Remote<A: clap::Args> {
+    #[command(flatten)]
+    args: A,
+    #[command(flatten)]
+    gateway: remote::GatewayArgs,
+}
+
 /// The command line, with examples in the help of each command.
 fn command() -> clap::Command {
-    json::add_spellings(examples::add(Arguments::command()))
+    help::group(json::add_spellings(examples::add(Arguments::command())))
 }
 
 /// Runs the command of this process.
 pub fn run() -> ExitCode {
     closed_pipe::end_quietly();
-    let arguments = Arguments::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
+    let mut beam = command();
+    let matches = beam.try_get_matches_from_mut(std::env::args_os());
+    let matches = matches.unwrap_or_else(|error| help::suggest(error, &beam).exit());
+    let arguments = Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let target = |gateway: remote::GatewayArgs| gateway.target(&remote::given(&beam, &matches));
     logging::start(arguments.log_format);
     let result = match arguments.command {
         Command::Serve(args) => traced("beam", || serve::run(*args)),
@@ -177,9 +194,12 @@ pub fn run() -> ExitCode {
         Command::Node(args) => traced("beam-node", || node::run(args)),
         Command::Http(args) => traced("beam-http", || http::run(*args)),
         Command::Token(args) => token::run(args),
-        Command::Load(args) => load::run(args),
-        Command::Query(args) => query::run(args),
-        Command::Update(args) => update::run(args),
+        Command::Load(Remote { args, gateway }) => target(gateway).and_then(|target| match target {
+            Some(target) => load::through_gateway::run(args, target),
+            None => load::run(args),
+        }),
+        Command::Query(Remote { args, gateway }) => target(gateway).and_then(|target| query::run(args, target)),
+        Command::Update(Remote { args, gateway }) => target(gateway).and_then(|target| update::run(args, target)),
         Command::Patch(args) => patch::run(args),
         Command::Shell(args) => shell::run(args),
         Command::Export(args) => export::run(args),
@@ -361,5 +381,51 @@ mod tests {
         let parse = |line: &str| Arguments::try_parse_from(line.split(' ')).map(|arguments| arguments.command);
         assert!(matches!(parse("beam log discard 7"), Ok(Command::Log(_))));
         assert!(matches!(parse("beam topology check other.toml"), Ok(Command::Topology(_))));
+    }
+
+    #[test]
+    fn former_spellings_of_options_work_and_are_hidden() {
+        let lines = [
+            ("dev", "--http 127.0.0.1:1", "--listen"),
+            ("demo", "--http 127.0.0.1:1", "--listen"),
+            ("restore b --data d", "--node a", "--name"),
+            ("query x", "--format csv", "--output"),
+            ("validate", "--format ttl", "--output"),
+            ("revert 1", "--dry-run", "--plan"),
+        ];
+        for (line, former, visible) in lines {
+            command().try_get_matches_from(format!("beam {line} {former}").split(' ')).unwrap();
+            let name = line.split(' ').next().unwrap();
+            let help = command().find_subcommand_mut(name).unwrap().render_long_help().to_string();
+            assert!(help.contains(visible) && !help.contains(former.split(' ').next().unwrap()), "{help}");
+        }
+    }
+
+    /// Each command that can be run, with its name after `beam`.
+    pub fn all_commands() -> Vec<(String, clap::Command)> {
+        let mut open = vec![(String::new(), command())];
+        let mut found = Vec::new();
+        while let Some((path, command)) = open.pop() {
+            let below =
+                |below: &clap::Command| (format!("{path} {}", below.get_name()).trim().to_owned(), below.clone());
+            open.extend(command.get_subcommands().map(below));
+            // `beam backup` has subcommands, and also runs without one.
+            if !command.has_subcommands() || command.get_positionals().next().is_some() {
+                found.push((path, command));
+            }
+        }
+        found
+    }
+
+    #[test]
+    fn each_option_has_one_visible_spelling_and_times_are_durations() {
+        for (path, command) in all_commands() {
+            for option in command.get_arguments() {
+                let name = format!("beam {path} --{}", option.get_long().unwrap_or_default());
+                assert!(option.get_visible_aliases().unwrap_or_default().is_empty(), "{name} has two spellings");
+                let values = option.get_value_names().unwrap_or_default();
+                assert!(!values.iter().any(|value| value == "SECONDS"), "{name}: use duration::parse");
+            }
+        }
     }
 }

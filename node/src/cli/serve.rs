@@ -21,6 +21,7 @@ use crate::local::{DATA, Local, node_directory};
 use anyhow::{Context, Result, anyhow};
 use beam_client::Client;
 use beam_control::health::Restoring;
+use beam_control::telemetry::audit::AuditFile;
 use beam_gateway::gateway::{GatewayError, GatewayOptions, Upstream};
 use beam_gateway::server::Server;
 use beam_rdf::read::Options;
@@ -71,7 +72,7 @@ pub struct Args {
     #[arg(long, value_name = "NAME")]
     datacenter: Option<Name>,
     /// Time limit of a query or an update, unless its token has one
-    #[arg(long, default_value_t = 30.0, value_name = "SECONDS")]
+    #[arg(long, default_value = "30s", value_name = "DURATION", value_parser = super::duration::seconds)]
     timeout: f64,
     #[command(flatten)]
     gateway: GatewayArgs,
@@ -84,8 +85,9 @@ pub fn run(args: Args) -> Result<()> {
     Process::Node(&Role::ALL).serve(async {
         let mut signals = StopSignals::listen()?;
         let env = Env::real(Arc::new(Resolver::new(&[])?));
-        args.gateway.check()?;
-        let options = args.gateway.options(&env)?;
+        let mut options = args.gateway.options(&env, Some(&args.topology.with_file_name(DATA)))?;
+        let audit = args.gateway.audit.open(&env)?;
+        options.audit = audit.as_ref().map(AuditFile::audit);
         // A typing error leaves no new database behind.
         let mut cluster_name = None;
         if !args.topology.exists() {

@@ -1,27 +1,24 @@
 //! `beam token`: creates, lists and revokes the tokens of gateways.
 
 mod graphs;
+mod holder;
 
-use super::http::LimitArgs;
-use super::{Output, runtime};
+use super::http::{DEFAULT_TOKENS, LimitArgs};
+use super::{Output, duration};
 use anyhow::{Context, Result, bail, ensure};
-use beam_gateway::tls::certificates;
 use beam_gateway::tokens;
 use beam_gateway::tokens::{Credential, Token, TokenLimits};
-use beam_wire::env::Env;
-use beam_wire::env::dns::Resolver;
 use beam_wire::message::scope::GraphSet;
 use beam_wire::{ClientRole, Name};
 use comfy_table::{Table, presets};
 use indicatif::HumanBytes;
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 #[derive(clap::Args)]
 pub struct Args {
     /// The file of tokens. Copy it to each gateway after a change
-    #[arg(long, global = true, env = "BEAM_TOKENS", default_value = "tokens.json", value_name = "FILE")]
+    #[arg(long, global = true, env = "BEAM_TOKENS", default_value = DEFAULT_TOKENS, value_name = "FILE")]
     tokens: PathBuf,
     #[command(subcommand)]
     command: Command,
@@ -61,16 +58,15 @@ struct Create {
     /// It may use SERVICE and LOAD, with the URLs that topology.toml allows
     #[arg(long)]
     federate: bool,
-    /// Accept this client certificate, in PEM, instead of a secret
-    #[arg(long, value_name = "FILE")]
-    certificate: Option<PathBuf>,
+    #[command(flatten, next_help_heading = "Instead of a secret")]
+    holder: holder::Holder,
     #[command(flatten, next_help_heading = "Limits (by default those of the gateway)")]
     limits: LimitArgs,
     /// Time limit of a query or an update
-    #[arg(long = "timeout", value_name = "SECONDS", value_parser = milliseconds)]
+    #[arg(long = "timeout", value_name = "DURATION", value_parser = milliseconds)]
     timeout_ms: Option<NonZero<u32>>,
     /// Time limit for reading or writing a whole graph
-    #[arg(long = "transfer-timeout", value_name = "SECONDS", value_parser = milliseconds)]
+    #[arg(long = "transfer-timeout", value_name = "DURATION", value_parser = milliseconds)]
     transfer_timeout_ms: Option<NonZero<u32>>,
     #[command(flatten, next_help_heading = "The database (only for prefixed names)")]
     database: graphs::Database,
@@ -92,35 +88,15 @@ pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
     match command {
         Command::Create(args) => create(&file, *args),
         Command::List { output } => list(&tokens::read(&file)?, output),
-        Command::Revoke { name } => {
-            tokens::change(&file, |tokens| {
-                ensure!(
-                    tokens.iter().any(|token| token.name == name),
-                    "{} has no token {name}: see `beam token list`",
-                    file.display()
-                );
-                tokens.retain(|token| token.name != name);
-                Ok(())
-            })?;
-            eprintln!("The token {name} is revoked. Copy {} to gateways on other machines.", file.display());
-            Ok(())
-        }
+        Command::Revoke { name } => revoke(&file, &name),
     }
 }
 
 fn create(file: &Path, args: Create) -> Result<()> {
-    let Create {
-        name,
-        role,
-        mut read,
-        write,
-        federate,
-        certificate,
-        limits,
-        timeout_ms,
-        transfer_timeout_ms,
-        database,
-    } = args;
+    let Create { name, role, mut read, write, federate, holder, limits, timeout_ms, transfer_timeout_ms, database } =
+        args;
+    let only_reads = role == Role::Reader && write.is_empty() && !federate;
+    ensure!(only_reads || !holder.anonymous, "anonymous callers only read: leave out --role, --write and --federate");
     let monitor = role == Role::Monitor;
     if monitor {
         let has_rights = !read.is_empty() || !write.is_empty() || federate;
@@ -134,14 +110,8 @@ fn create(file: &Path, args: Create) -> Result<()> {
     };
     ensure!(write.is_empty() || role >= ClientRole::Writer, "a reader writes no graph: add --role writer");
     let (read, write) = database.rights(&read, &write)?;
-    let (credential, secret) = match certificate {
-        Some(file) => (Credential::of_certificate(&certificates(&file)?[0]), None),
-        None => {
-            let secret = runtime()?
-                .block_on(async { anyhow::Ok(tokens::new_secret(&Env::real(Arc::new(Resolver::new(&[])?)))) })?;
-            (Credential::of_secret(secret.as_bytes()), Some(secret))
-        }
-    };
+    let (credential, secret) = holder.credential(file)?;
+    let admits_all_users = matches!(&credential, Credential::Issuer(issuer) if issuer.claims.is_empty());
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
     let limits = TokenLimits { queries, timeout_ms, transfer_timeout_ms, memory_bytes, body_bytes };
     let token = Token { name: name.clone(), credential, role, read, write, federate, monitor, limits };
@@ -155,6 +125,9 @@ fn create(file: &Path, args: Create) -> Result<()> {
         Ok(())
     })?;
     eprintln!("The token {name} is in {0}, for `--tokens {0}` of `beam serve` or `beam http`.", file.display());
+    if admits_all_users {
+        eprintln!("Every account of that provider gets these rights. --claim chooses some of them.");
+    }
     if let Some(secret) = secret {
         eprintln!("Its secret is shown only now:");
         println!("{secret}");
@@ -162,9 +135,27 @@ fn create(file: &Path, args: Create) -> Result<()> {
     Ok(())
 }
 
-fn milliseconds(seconds: &str) -> Result<NonZero<u32>> {
-    let ms = seconds.parse::<f64>().ok().and_then(|seconds| NonZero::new((seconds * 1e3) as u32));
-    ms.context("write a number of seconds, at least 0.001")
+fn revoke(file: &Path, name: &Name) -> Result<()> {
+    let mut was_anonymous = false;
+    tokens::change(file, |tokens| {
+        let missing = || format!("{} has no token {name}: see `beam token list`", file.display());
+        let token = tokens.iter().find(|token| token.name == *name).with_context(missing)?;
+        was_anonymous = token.credential == Credential::Anonymous;
+        tokens.retain(|token| token.name != *name);
+        anyhow::Ok(())
+    })?;
+    eprintln!("The token {name} is revoked. Copy {} to gateways on other machines.", file.display());
+    if was_anonymous {
+        eprintln!(
+            "Without an anonymous token, a gateway that is started with --public lets everybody read all graphs."
+        );
+    }
+    Ok(())
+}
+
+fn milliseconds(text: &str) -> Result<NonZero<u32>, String> {
+    let ms = NonZero::new((duration::seconds(text)? * 1e3) as u32);
+    ms.ok_or_else(|| "write a duration of at least 1ms".to_owned())
 }
 
 fn list(tokens: &[Token], output: Output) -> Result<()> {
@@ -177,7 +168,6 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
         "TOKEN", "KIND", "ROLE", "READS", "WRITES", "QUERIES", "TIMEOUT", "MEMORY", "BODY", "TRANSFER", "FEDERATE",
     ]);
     for Token { name, credential, role, read, write, federate, monitor, limits } in tokens {
-        let kind = if matches!(credential, Credential::SecretHash(_)) { "secret" } else { "certificate" };
         let writes = if *role == ClientRole::Reader { "none".into() } else { listed(write.as_ref().or(read.as_ref())) };
         let size = |bytes: NonZero<u64>| HumanBytes(bytes.get()).to_string();
         let time = |ms: NonZero<u32>| format!("{} s", f64::from(ms.get()) / 1e3);
@@ -190,7 +180,7 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
             federate.then(|| "yes".into()),
         ];
         let role = if *monitor { "monitor".into() } else { role.to_string() };
-        let rights = [name.to_string(), kind.into(), role, listed(read.as_ref()), writes];
+        let rights = [name.to_string(), holder::describe(credential), role, listed(read.as_ref()), writes];
         table.add_row(rights.into_iter().chain(limits.map(|limit| limit.unwrap_or("-".into()))));
     }
     println!("{table}");

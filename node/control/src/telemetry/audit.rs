@@ -191,7 +191,10 @@ impl Writer {
             if let Err(error) = &outcome
                 && !self.is_failing
             {
-                tracing::error!("requests are not recorded, because {} cannot be written: {error}", self.path.display());
+                tracing::error!(
+                    "requests are not recorded, because {} cannot be written: {error}",
+                    self.path.display()
+                );
             }
             self.is_failing = outcome.is_err();
 

@@ -10,7 +10,7 @@ mod settings;
 pub use assets::QUESTIONS;
 pub(crate) use running::Running;
 
-use super::access::Caller;
+use super::access::{Caller, Holder};
 use super::body::{Incoming, Response, empty, json};
 use super::encoding::Coding;
 use super::exchange::Exchange;
@@ -50,8 +50,8 @@ pub struct Order {
     pub done: oneshot::Sender<Result<(), String>>,
 }
 
-/// A file of the page.
-pub(super) fn asset(head: &Parts) -> Result<Response, Problem> {
+/// A file of the page. `provider` is the origin of an identity provider, which the page may call.
+pub(super) fn asset(head: &Parts, provider: Option<&str>) -> Result<Response, Problem> {
     let path = head.uri.path();
     let wanted = if path == "/" { Some("index.html") } else { path.strip_prefix("/assets/") };
     let found = ASSETS.iter().find(|(name, _)| Some(*name) == wanted);
@@ -63,9 +63,15 @@ pub(super) fn asset(head: &Parts) -> Result<Response, Problem> {
         _ => "text/javascript; charset=utf-8",
     };
     let mut response = Coding::accepted(&head.headers).respond(media_type, content.as_bytes().to_vec())?;
-    response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+    let policy = provider.and_then(|origin| format!("{POLICY}; connect-src 'self' {origin}").try_into().ok());
+    response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.unwrap_or(HeaderValue::from_static(POLICY)));
     response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
     Ok(response)
+}
+
+/// Whether anonymous callers may use a path below `/api`. These only tell of the present version.
+pub(super) fn is_public(path: &str) -> bool {
+    matches!(path.strip_prefix("/api/"), Some("info" | "questions" | "settings" | "where" | "plan" | "check"))
 }
 
 /// Answers a request below `/api`.
@@ -112,12 +118,18 @@ pub(super) async fn api(
 
 /// Who the gateway is, and what the caller may do. It needs no answer of the cluster.
 fn info(caller: &Caller, cluster: &Name, has_controls: bool) -> Value {
+    let user = match &caller.holder {
+        Holder::User(user) => Some(&user.name),
+        _ => None,
+    };
     json!({
         "cluster": cluster,
         "software": env!("CARGO_PKG_VERSION"),
         "controls": has_controls,
         "prefixes": COMMON.iter().copied().collect::<BTreeMap<_, _>>(),
         "token": caller.token,
+        "user": user,
+        "anonymous": caller.is_anonymous(),
         "role": caller.role,
         "read": caller.read,
         "write": caller.write,

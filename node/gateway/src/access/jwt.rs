@@ -1,0 +1,270 @@
+//! Signed JSON Web Tokens (RFC 7519), and the keys that verify them (RFC 7517).
+//!
+//! A token chooses among the keys of its issuer, and nothing else: keys and URLs in its header are ignored, and its algorithm must
+//! fit the type of the key.
+
+use crate::tokens::Claim;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
+use ring::signature::{self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
+use serde::Deserialize;
+use serde_json::Value;
+use std::time::Duration;
+
+/// How far the clocks of an issuer and a gateway may differ.
+const SLACK_SECONDS: f64 = 60.0;
+
+/// Claims whose value is a list of words in one string.
+const SCOPES: [&str; 2] = ["/scope", "/scp"];
+
+/// A token whose signature has not been checked.
+pub struct Jwt<'t> {
+    header: Header,
+    claims: Value,
+    signed: &'t [u8],
+    signature: Vec<u8>,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: Option<String>,
+    /// Extensions that a reader must understand.
+    crit: Option<Value>,
+}
+
+impl<'t> Jwt<'t> {
+    /// None if the text has another form.
+    pub fn parse(text: &'t [u8]) -> Option<Jwt<'t>> {
+        let parts: Vec<_> = text.splitn(4, |byte| *byte == b'.').collect();
+        let [header, claims, signature] = parts[..] else { return None };
+        let decode = |part: &[u8]| BASE64_URL_SAFE_NO_PAD.decode(part).ok();
+        Some(Jwt {
+            header: serde_json::from_slice(&decode(header)?).ok()?,
+            claims: serde_json::from_slice(&decode(claims)?).ok()?,
+            signed: &text[..header.len() + 1 + claims.len()],
+            signature: decode(signature)?,
+        })
+    }
+
+    /// A claim that is a string, unless it is empty.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        self.claims.get(name)?.as_str().filter(|text| !text.is_empty())
+    }
+
+    pub fn is_for(&self, audience: &str) -> bool {
+        self.values("/aud").iter().any(|value| value == audience)
+    }
+
+    pub fn has(&self, claim: &Claim) -> bool {
+        let is_scope = SCOPES.contains(&claim.pointer.as_str());
+        self.values(&claim.pointer).iter().any(|value| match value {
+            Value::String(words) if is_scope => words.split(' ').any(|word| word == claim.value),
+            Value::String(text) => *text == claim.value,
+            Value::Bool(_) | Value::Number(_) => claim.value.parse::<Value>().is_ok_and(|wanted| wanted == *value),
+            _ => false,
+        })
+    }
+
+    /// The members of a list, or a single value.
+    fn values(&self, pointer: &str) -> &[Value] {
+        match self.claims.pointer(pointer) {
+            Some(Value::Array(values)) => values,
+            Some(value) => std::slice::from_ref(value),
+            None => &[],
+        }
+    }
+
+    /// Fails with the reason, unless the token is valid at this Unix time.
+    pub fn check_time(&self, now: Duration) -> Result<(), &'static str> {
+        let now = now.as_secs_f64();
+        let expires = self.claims["exp"].as_f64().ok_or("the JWT has no expiry (`exp`)")?;
+        if now >= expires + SLACK_SECONDS {
+            return Err("the JWT has expired. Sign in again");
+        }
+        let has_begun = |begins: &Value| begins.as_f64().is_some_and(|begins| now >= begins - SLACK_SECONDS);
+        if !self.claims.get("nbf").is_none_or(has_begun) {
+            return Err("the JWT is not valid yet (`nbf`). Check the clocks of its issuer and of the gateway");
+        }
+        Ok(())
+    }
+
+    /// Fails with the reason, unless a key could verify it.
+    pub fn check_header(&self) -> Result<(), &'static str> {
+        if self.header.crit.is_some() {
+            return Err("the JWT has a critical extension (`crit`), and none is supported");
+        }
+        let unsupported = "the JWT is not signed with RSA, ECDSA or Ed25519";
+        Algorithm::named(&self.header.alg).map(drop).ok_or(unsupported)
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Algorithm {
+    Rsa(&'static RsaParameters),
+    /// With the name of its curve.
+    Curve(&'static str, &'static dyn VerificationAlgorithm),
+}
+
+impl Algorithm {
+    fn named(name: &str) -> Option<Algorithm> {
+        Some(match name {
+            "RS256" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => Algorithm::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => Algorithm::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => Algorithm::Curve("P-256", &signature::ECDSA_P256_SHA256_FIXED),
+            "ES384" => Algorithm::Curve("P-384", &signature::ECDSA_P384_SHA384_FIXED),
+            "EdDSA" | "Ed25519" => Algorithm::Curve("Ed25519", &signature::ED25519),
+            _ => return None,
+        })
+    }
+}
+
+/// The public keys of an issuer.
+pub struct Keys(Vec<Key>);
+
+struct Key {
+    id: Option<String>,
+    /// The only algorithm that it is for.
+    algorithm: Option<String>,
+    material: Material,
+}
+
+enum Material {
+    Rsa(RsaPublicKeyComponents<Vec<u8>>),
+    Point { curve: String, bytes: Vec<u8> },
+}
+
+impl Keys {
+    /// Reads a JWK set. Keys of other types, and those for encryption, are skipped.
+    pub fn of(set: &Value) -> Result<Keys, &'static str> {
+        let listed = set["keys"].as_array().ok_or("it is no JWK set, because it has no list `keys`")?;
+        Ok(Keys(listed.iter().filter_map(Key::of).collect()))
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn verify(&self, jwt: &Jwt<'_>) -> bool {
+        let is_named = |key: &&Key| jwt.header.kid.is_none() || key.id.is_none() || key.id == jwt.header.kid;
+        self.0.iter().filter(is_named).any(|key| key.verifies(jwt))
+    }
+
+    /// Whether the token names one of the keys. Asking the issuer for newer ones would then not help it.
+    pub fn has_key_of(&self, jwt: &Jwt<'_>) -> bool {
+        jwt.header.kid.is_some() && self.0.iter().any(|key| key.id == jwt.header.kid)
+    }
+}
+
+impl Key {
+    fn of(jwk: &Value) -> Option<Key> {
+        let text = |name: &str| jwk[name].as_str();
+        let bytes = |name: &str| BASE64_URL_SAFE_NO_PAD.decode(text(name)?.trim_end_matches('=')).ok();
+        // Some issuers put a zero before a number whose first bit is set.
+        let number = |name: &str| Some(bytes(name)?.into_iter().skip_while(|byte| *byte == 0).collect());
+        let point = |bytes| Some(Material::Point { curve: text("crv")?.to_owned(), bytes });
+        if text("use").is_some_and(|purpose| purpose != "sig") {
+            return None;
+        }
+
+        let material = match text("kty")? {
+            "RSA" => Material::Rsa(RsaPublicKeyComponents { n: number("n")?, e: number("e")? }),
+            // The uncompressed form of SEC 1.
+            "EC" => point([vec![4], bytes("x")?, bytes("y")?].concat())?,
+            "OKP" => point(bytes("x")?)?,
+            _ => return None,
+        };
+        Some(Key { id: text("kid").map(str::to_owned), algorithm: text("alg").map(str::to_owned), material })
+    }
+
+    fn verifies(&self, jwt: &Jwt<'_>) -> bool {
+        if self.algorithm.as_ref().is_some_and(|only| *only != jwt.header.alg) {
+            return false;
+        }
+        match (&self.material, Algorithm::named(&jwt.header.alg)) {
+            (Material::Rsa(key), Some(Algorithm::Rsa(padding))) => {
+                key.verify(padding, jwt.signed, &jwt.signature).is_ok()
+            }
+            (Material::Point { curve, bytes }, Some(Algorithm::Curve(needed, algorithm))) if curve == needed => {
+                UnparsedPublicKey::new(algorithm, bytes).verify(jwt.signed, &jwt.signature).is_ok()
+            }
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ring::signature::{Ed25519KeyPair, KeyPair};
+    use serde_json::json;
+
+    fn pair(seed: u8) -> Ed25519KeyPair {
+        Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
+    }
+
+    fn jwk(seed: u8) -> Value {
+        json!({ "kty": "OKP", "crv": "Ed25519", "kid": "a", "x": BASE64_URL_SAFE_NO_PAD.encode(pair(seed).public_key()) })
+    }
+
+    fn token(header: &Value, claims: &Value, seed: u8) -> Vec<u8> {
+        let signed = [header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(pair(seed).sign(signed.as_bytes()))).into()
+    }
+
+    #[test]
+    fn only_a_key_of_the_issuer_verifies_and_only_with_its_algorithm() {
+        let keys = Keys::of(&json!({ "keys": [{ "kty": "oct", "k": "AA" }, jwk(1)] })).unwrap();
+        let table = [
+            (json!({ "alg": "EdDSA", "kid": "a" }), 1, true),
+            (json!({ "alg": "EdDSA" }), 1, true),
+            (json!({ "alg": "EdDSA", "kid": "b" }), 1, false),
+            (json!({ "alg": "EdDSA", "kid": "a", "jwk": jwk(2) }), 2, false),
+            (json!({ "alg": "EdDSA", "kid": "a", "crit": ["b64"] }), 1, false),
+            (json!({ "alg": "ES256", "kid": "a" }), 1, false),
+            (json!({ "alg": "HS256", "kid": "a" }), 1, false),
+            (json!({ "alg": "none" }), 1, false),
+        ];
+        for (header, seed, is_valid) in table {
+            let text = token(&header, &json!({}), seed);
+            let jwt = Jwt::parse(&text).unwrap();
+            assert_eq!(jwt.check_header().is_ok() && keys.verify(&jwt), is_valid, "{header}");
+        }
+    }
+
+    #[test]
+    fn a_token_must_expire_and_clocks_may_differ_by_a_minute() {
+        let table = [
+            (json!({ "exp": 941 }), true),
+            (json!({ "exp": 940 }), false),
+            (json!({ "exp": "2000" }), false),
+            (json!({}), false),
+            (json!([]), false),
+            (json!({ "exp": 2000.5, "nbf": 1060 }), true),
+            (json!({ "exp": 2000, "nbf": 1061 }), false),
+            (json!({ "exp": 2000, "nbf": "0" }), false),
+        ];
+        for (claims, is_valid) in table {
+            let text = token(&json!({ "alg": "EdDSA" }), &claims, 1);
+            assert_eq!(Jwt::parse(&text).unwrap().check_time(Duration::from_secs(1000)).is_ok(), is_valid, "{claims}");
+        }
+    }
+
+    #[test]
+    fn a_claim_is_a_value_or_a_member_of_a_list() {
+        let claims = json!({
+            "groups": ["a", "b c"], "realm": { "role": "x y" }, "scope": "read write", "https://e.org/ok": true,
+        });
+        let text = token(&json!({ "alg": "EdDSA" }), &claims, 1);
+        let has = |claim: &str| Jwt::parse(&text).unwrap().has(&claim.parse().unwrap());
+        for claim in ["/groups=a", "/groups=b c", "/realm/role=x y", "/scope=write", "/https:~1~1e.org~1ok=true"] {
+            assert!(has(claim), "{claim}");
+        }
+        for claim in ["/groups=b", "/realm/role=x", "/scope=writ", "/missing=null", "/realm=x y"] {
+            assert!(!has(claim), "{claim}");
+        }
+    }
+}

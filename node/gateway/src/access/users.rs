@@ -1,0 +1,107 @@
+//! The users of identity providers. Each gets the rights of the first token that matches their JWT, and limits of their own.
+
+use super::caller::{Caller, Usage};
+use super::in_use::InUse;
+use super::jwt::Jwt;
+use super::provider::Provider;
+use crate::key::fingerprint;
+use crate::problem::Problem;
+use crate::tokens::Issuer;
+use beam_wire::Name;
+use beam_wire::env::Env;
+use std::sync::Arc;
+
+/// The claims that may name a user for people, best first.
+const NAME_CLAIMS: [&str; 3] = ["preferred_username", "email", "sub"];
+/// So much of that name is shown in the history.
+const NAME_CHARACTERS_MAX: usize = 24;
+
+/// A token that stands for the JWTs of an issuer.
+pub struct Listed {
+    pub issuer: Issuer,
+    pub provider: Arc<Provider>,
+    pub rights: Caller,
+}
+
+/// Who has signed in.
+pub struct User {
+    /// The hash of the issuer and the subject. Unlike a name, it is never reassigned.
+    pub id: u128,
+    pub issuer: String,
+    pub subject: String,
+    /// For people.
+    pub name: String,
+    /// The token whose rights they have.
+    pub token: Option<Name>,
+}
+
+/// What each user uses now.
+#[derive(Default)]
+pub struct Users(InUse<u128, Usage>);
+
+impl Users {
+    /// The caller who presents a JWT.
+    pub async fn identify(&self, env: &Env, listed: &[Listed], jwt: &Jwt<'_>) -> Result<Caller, Problem> {
+        jwt.check_header().map_err(Problem::unauthenticated)?;
+        jwt.check_time(env.unix_time()).map_err(Problem::unauthenticated)?;
+        let subject = jwt.text("sub").ok_or_else(|| Problem::unauthenticated("the JWT has no subject (`sub`)"))?;
+        let Listed { issuer, rights, .. } = find(listed, jwt).await?;
+
+        let id = fingerprint([issuer.url.as_str(), subject]);
+        let name = NAME_CLAIMS.iter().find_map(|claim| jwt.text(claim)).unwrap_or(subject);
+        let token = rights.token.clone();
+        let user = User { id, issuer: issuer.url.clone(), subject: subject.into(), name: name.into(), token };
+        Ok(rights.for_user(short_name(name, id), user, self.0.get(id, Usage::of_token)))
+    }
+}
+
+/// The first token that matches a JWT of its issuer.
+async fn find<'l>(listed: &'l [Listed], jwt: &Jwt<'_>) -> Result<&'l Listed, Problem> {
+    let of_issuer = listed.iter().filter(|own| jwt.text("iss") == Some(own.issuer.url.as_str()));
+    let for_audience = of_issuer.clone().filter(|own| jwt.is_for(&own.issuer.audience));
+    let matching = for_audience.clone().find(|own| own.issuer.claims.iter().all(|claim| jwt.has(claim)));
+
+    // The signature is checked before any answer shows which claims would match.
+    let Some(nearest) = matching.or(for_audience.clone().next()).or(of_issuer.clone().next()) else {
+        return Err(Problem::unauthenticated(
+            "the issuer of the JWT is not listed. An operator adds it with `beam token create --issuer`",
+        ));
+    };
+    if !nearest.provider.has_signed(jwt).await? {
+        return Err(Problem::unauthenticated("the JWT is not signed by a key of its issuer"));
+    }
+    matching.ok_or_else(|| {
+        Problem::unauthenticated(match for_audience.count() {
+            0 => "the JWT is for another audience (`aud`)",
+            _ => "this account has no rights here, because no token matches the claims of its JWT. Ask an operator",
+        })
+    })
+}
+
+/// A name that fits the history and the api nodes, such as `ada-lovelace-5f0c9a31d2e47b68`.
+fn short_name(name: &str, id: u128) -> Name {
+    let local_part = name.split('@').next().unwrap_or_default().to_ascii_lowercase();
+    let words = local_part.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let joined: String = words.collect::<Vec<_>>().join("-").chars().take(NAME_CHARACTERS_MAX).collect();
+    let readable = if joined.is_empty() { "user" } else { joined.trim_end_matches('-') };
+    Name::new(format!("{readable}-{:016x}", id >> 64)).expect("it has only letters, digits and inner hyphens")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_user_gets_a_valid_name() {
+        let long = "abcdefghijklmnopqrstuvw xyz".repeat(9);
+        let table = [
+            ("Ada.Lovelace@example.org", "ada-lovelace"),
+            ("-auth0|42-", "auth0-42"),
+            ("李", "user"),
+            (&long, "abcdefghijklmnopqrstuvw"),
+        ];
+        for (name, expected) in table {
+            assert_eq!(short_name(name, 0xab << 64).as_str(), format!("{expected}-00000000000000ab"));
+        }
+    }
+}

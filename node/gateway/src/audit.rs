@@ -1,0 +1,100 @@
+//! What the audit file says of a request. Without such a file, nothing is gathered.
+
+use super::access::{Caller, Holder};
+use super::body::{Request, Response, header};
+use super::parameters::Parameters;
+use super::problem::Problem;
+use beam_control::telemetry::audit::{Audit, Line};
+use beam_wire::Name;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// So much of a path or a parameter is recorded.
+const CHARACTERS_MAX: usize = 1000;
+
+/// The parameters that say what a request is about. Others may have texts or secrets.
+const PARAMETERS: [&str; 4] = ["graph", "at", "after", "until"];
+
+/// The outcome of a request until it has another one: its client has left, or its gateway has stopped.
+const CANCELLED: &str = "cancelled";
+
+/// The line of a request. It is written when the last clone is dropped.
+#[derive(Clone, Default)]
+pub struct Record(Option<Arc<Line>>);
+
+impl Record {
+    pub fn begin(audit: &Audit, request: &Request, address: IpAddr, trace: u128) -> Record {
+        let line = audit.begin();
+        line.set("address", address.to_string());
+        line.set("method", beginning(request.method().as_str()));
+        line.set("path", beginning(request.uri().path()));
+        line.set("trace", format!("{trace:032x}"));
+        line.set("outcome", CANCELLED);
+        Record(Some(Arc::new(line)))
+    }
+
+    pub fn caller(&self, caller: &Caller) {
+        let Some(line) = &self.0 else { return };
+        let name = caller.token.as_ref().map(Name::as_str);
+        line.set("user", name);
+        line.set("token", name);
+        match &caller.holder {
+            Holder::Bearer => {}
+            Holder::Anonymous(_) => line.set("anonymous", true),
+            Holder::User(user) => {
+                line.set("token", user.token.as_ref().map(Name::as_str));
+                line.set("issuer", user.issuer.as_str());
+                line.set("subject", user.subject.as_str());
+                line.set("name", user.name.as_str());
+            }
+        }
+    }
+
+    pub fn parameters(&self, parameters: &Parameters) {
+        let Some(line) = &self.0 else { return };
+        for name in PARAMETERS {
+            line.set(name, parameters.all(name).next().map(beginning));
+        }
+    }
+
+    /// `operation` is `query` or `update`.
+    pub fn text(&self, operation: &str, text: &str) {
+        let Some(line) = &self.0 else { return };
+        line.set("operation", operation);
+        line.set_text(text);
+    }
+
+    /// The rows or facts of a result so far, or those of an upload.
+    pub fn rows(&self, count: u64) {
+        if let Some(line) = &self.0 {
+            line.set("rows", count);
+        }
+    }
+
+    pub fn failed(&self, problem: &Problem) {
+        self.ended(problem.cause());
+        if let Some(line) = &self.0 {
+            line.set("status", problem.status.as_u16());
+        }
+    }
+
+    /// A response has begun. One that streams has its outcome only at its end.
+    pub fn responded(&self, response: &Response, is_streaming: bool) {
+        let Some(line) = &self.0 else { return };
+        line.set("status", response.status().as_u16());
+        line.set("version", header(response.headers(), "beam-version"));
+        if !is_streaming {
+            self.ended("ok");
+        }
+    }
+
+    pub fn ended(&self, outcome: &'static str) {
+        if let Some(line) = &self.0 {
+            line.set("outcome", outcome);
+        }
+    }
+}
+
+fn beginning(text: &str) -> String {
+    text.chars().take(CHARACTERS_MAX).collect()
+}
