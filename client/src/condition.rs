@@ -97,14 +97,20 @@ impl Client {
     /// # Errors
     /// As [`Client::write`].
     pub async fn delete_receipts(&self, shelf: u8) -> Result<(), ClientError> {
-        let (graph, predicate) = (Receipt::graph(), Receipt::predicate(shelf));
-        let pattern = format!("GRAPH {} {{ ?key {} ?text }}", in_sparql(&graph), in_sparql(&predicate));
-        let sparql = format!("SELECT ?key ?text {{ {pattern} }} LIMIT {DELETED_AT_ONCE}");
+        let predicate = in_sparql(&Receipt::predicate(shelf));
+        self.delete_receipts_where(&format!("?key {predicate} ?text BIND ({predicate} AS ?shelf)")).await
+    }
+
+    /// Deletes the receipts that a pattern binds to `?key ?shelf ?text`.
+    pub(crate) async fn delete_receipts_where(&self, pattern: &str) -> Result<(), ClientError> {
+        let graph = Receipt::graph();
+        let pattern = format!("GRAPH {} {{ {pattern} }}", in_sparql(&graph));
+        let sparql = format!("SELECT ?key ?shelf ?text {{ {pattern} }} LIMIT {DELETED_AT_ONCE}");
         loop {
             let mut receipts = Builder::new();
             for row in self.query_all(&own_statement(&sparql), Position::Latest).await?.rows {
-                if let [Some(key), Some(text)] = &row[..] {
-                    receipts.delete([key.clone(), predicate.clone(), text.clone()], Some(graph.clone()))?;
+                if let [Some(key), Some(shelf), Some(text)] = &row[..] {
+                    receipts.delete([key.clone(), shelf.clone(), text.clone()], Some(graph.clone()))?;
                 }
             }
             if receipts.is_empty() {

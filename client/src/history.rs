@@ -6,6 +6,8 @@ use crate::reach::Changes;
 use beam_wire::message::Call;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::history::{ApiDifference, ApiHistory, ApiPast, ApiVersionAt, History, Past, Subset};
+use beam_wire::message::loads::{ApiHistoryRows, HistoryPage, HistoryRow, HistoryRows, LoadId};
+use beam_wire::message::request::{ChangesOptions, DifferenceRequest};
 use beam_wire::quic::{CallOptions, Caller};
 use beam_wire::time::When;
 use beam_wire::{CallError, Code, Name, Position, Timestamp, Version};
@@ -96,12 +98,52 @@ impl Client {
         self.ask_any(&ApiHistory { after, until, subset: subset.clone(), limit }).await
     }
 
+    /// As [`Client::history`], but all transactions of a [named load](crate::NamedLoad) are one row. For the next page, take
+    /// `until` and `listed` from [`HistoryRows::next`]. Api nodes of a release that knows no loads list each transaction.
+    ///
+    /// # Errors
+    /// As [`Client::query`].
+    pub async fn history_rows(
+        &self,
+        after: Option<Version>,
+        until: Position,
+        listed: &[LoadId],
+        subset: &Subset,
+        limit: u32,
+    ) -> Result<HistoryRows, ClientError> {
+        let history = ApiHistory { after, until, subset: subset.clone(), limit };
+        let request = ApiHistoryRows { history, listed: listed.to_vec() };
+        let History { transactions, more_until } = match self.ask_any(&request).await {
+            Err(ClientError::NodeTooOld { .. }) => self.ask_any(&request.history).await?,
+            rows => return rows,
+        };
+        Ok(HistoryRows {
+            rows: transactions.into_iter().map(|record| HistoryRow { record, load: None }).collect(),
+            next: more_until.map(|until| HistoryPage { until, listed: request.listed }),
+        })
+    }
+
     /// The facts that only one of two versions has, as a stream. The timeout is for all of them: see [`Client::within`].
     ///
     /// # Errors
     /// As [`Client::query`]; [`Code::Invalid`] if `after` is the later version.
     pub async fn difference(&self, after: Version, until: Version, subset: &Subset) -> Result<Difference, ClientError> {
-        let request = ApiDifference { after, until, subset: subset.clone() };
+        self.difference_of(None, after, until, subset).await
+    }
+
+    /// As [`Client::difference`]. With a load, it has only the changes that the transactions of that load have made.
+    ///
+    /// # Errors
+    /// As [`Client::difference`].
+    pub async fn difference_of(
+        &self,
+        load: Option<LoadId>,
+        after: Version,
+        until: Version,
+        subset: &Subset,
+    ) -> Result<Difference, ClientError> {
+        let difference = ApiDifference { after, until, subset: subset.clone() };
+        let request = DifferenceRequest { difference, options: ChangesOptions { load } };
         let (node, replies, first) = self.open_stream(&request, Changes::Nothing).await?;
         Ok(Difference { node, replies: Some(replies), ready: first.changes.into_iter(), _client: self.clone() })
     }
@@ -131,7 +173,7 @@ pub(crate) fn ended_early() -> CallError {
 pub struct Difference {
     node: Name,
     /// None after the last reply.
-    replies: Option<Caller<ApiDifference>>,
+    replies: Option<Caller<DifferenceRequest>>,
     ready: std::vec::IntoIter<FactChange>,
     /// Keeps the connections open.
     _client: Client,

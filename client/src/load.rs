@@ -5,7 +5,9 @@
 
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::named_load::NamedLoad;
 use beam_wire::command::Builder;
+use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::{Code, Position, Term, Version};
 use futures::stream::{FuturesUnordered, Stream, StreamExt};
@@ -166,6 +168,31 @@ impl Client {
         &self,
         batches: impl Stream<Item = Result<Builder, E>>,
         options: LoadOptions,
+        report: impl FnMut(LoadEvent<'_>),
+    ) -> Result<LoadProgress, LoadError<E>> {
+        self.load_batches(None, batches, options, report).await
+    }
+
+    /// As [`Client::load_with`], for the facts of one file of a load that the [history](Client::history_rows) lists as one row.
+    ///
+    /// # Errors
+    /// As [`Client::load`].
+    pub async fn load_file<E>(
+        &self,
+        load: &NamedLoad,
+        file: &str,
+        batches: impl Stream<Item = Result<Builder, E>>,
+        options: LoadOptions,
+        report: impl FnMut(LoadEvent<'_>),
+    ) -> Result<LoadProgress, LoadError<E>> {
+        self.load_batches(Some((load, file)), batches, options, report).await
+    }
+
+    async fn load_batches<E>(
+        &self,
+        file: Option<(&NamedLoad, &str)>,
+        batches: impl Stream<Item = Result<Builder, E>>,
+        options: LoadOptions,
         mut report: impl FnMut(LoadEvent<'_>),
     ) -> Result<LoadProgress, LoadError<E>> {
         let mut batches = pin!(batches);
@@ -208,7 +235,7 @@ impl Client {
                         if writes.is_empty() {
                             probe_at = self.env().now() + SILENCE_MAX;
                         }
-                        writes.push(self.write_batch(started, batch, options.patience));
+                        writes.push(self.write_batch(started, batch, file, options.patience));
                         started += 1;
                     }
                     Some(Err(error)) => failed = Some(error),
@@ -246,11 +273,16 @@ impl Client {
     async fn write_batch(
         &self,
         number: u64,
-        batch: Builder,
+        mut batch: Builder,
+        file: Option<(&NamedLoad, &str)>,
         patience: Duration,
     ) -> Result<(u64, u64, Version), ClientError> {
         let (facts, deadline) = (batch.len() as u64, self.env().now() + patience);
         let client = self.for_load().ending(deadline);
+        if let Some((load, name)) = file {
+            let receipt = self.retry_until(deadline, async || client.load_receipt(load, name, facts).await).await?;
+            receipt.into_iter().try_for_each(|receipt| batch.insert(receipt, Some(Receipt::graph())))?;
+        }
         let mut write = if batch.bytes() <= BATCH_BYTES_MAX {
             let id = self.retry_until(deadline, async || client.generate_id().await).await?;
             client.prepare_as(id, batch).await?

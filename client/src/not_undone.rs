@@ -1,6 +1,6 @@
 //! The changes of shapes and settings that a revert leaves in effect.
 
-use crate::{Client, ClientError, Position, Revert, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, Term, Version};
+use crate::{Client, ClientError, LoadId, Position, Revert, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, Term, Version};
 use beam_wire::settings::PREFIX;
 use beam_wire::{ClientRole, TermId};
 use std::collections::BTreeMap;
@@ -31,23 +31,32 @@ impl Client {
     /// # Errors
     /// As [`Client::difference`].
     pub async fn not_undone(&self, revert: &Revert) -> Result<Vec<NotUndone>, ClientError> {
+        self.not_undone_of(None, revert).await
+    }
+
+    /// As [`Client::not_undone`], for [`Client::revert_of`].
+    ///
+    /// # Errors
+    /// As [`Client::difference`].
+    pub async fn not_undone_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Vec<NotUndone>, ClientError> {
         if revert.subset.only_graph().is_some() {
             return Ok(Vec::new());
         }
         let now = self.version_of(Position::Latest).await?.version;
         let subject = &revert.subset.subject;
-        let mut found = Vec::from_iter(self.in_effect(revert, SHAPES_GRAPH, subject.clone(), now).await?);
+        let mut found = Vec::from_iter(self.in_effect(load, revert, SHAPES_GRAPH, subject.clone(), now).await?);
 
         // Receipts have other subjects.
         let settings = Term::Iri(SETTINGS_GRAPH.into());
         if subject.as_ref().is_none_or(|subject| *subject == settings) {
-            found.extend(self.in_effect(revert, SETTINGS_GRAPH, Some(settings), now).await?);
+            found.extend(self.in_effect(load, revert, SETTINGS_GRAPH, Some(settings), now).await?);
         }
         Ok(found)
     }
 
     async fn in_effect(
         &self,
+        load: Option<LoadId>,
         revert: &Revert,
         graph: &'static str,
         subject: Option<Term>,
@@ -56,7 +65,7 @@ impl Client {
         let subset = Subset { graph: Some(Term::Iri(graph.into())), subject };
         // For each changed fact, whether it adds a prefix.
         let mut changed = BTreeMap::new();
-        let mut earlier = self.difference(revert.after, revert.until, &subset).await?;
+        let mut earlier = self.difference_of(load, revert.after, revert.until, &subset).await?;
         while let Some(change) = earlier.next().await? {
             let is_prefix = matches!(&change.fact[1], Term::Iri(iri) if iri.starts_with(PREFIX));
             changed.insert(change.fact.each_ref().map(TermId::of), change.inserted && is_prefix);

@@ -9,6 +9,8 @@ use crate::history::ended_early;
 use crate::reach::Changes;
 use beam_wire::failure::Panics;
 use beam_wire::message::history::{ApiRevert, Revert, RevertReply, Reverted};
+use beam_wire::message::loads::LoadId;
+use beam_wire::message::request::{ChangesOptions, RevertRequest};
 use beam_wire::{CallError, Code, Name, TransactionId};
 use std::time::Duration;
 
@@ -23,7 +25,15 @@ impl Client {
     /// # Errors
     /// As [`Client::difference`]; [`ClientError::Violation`] if the shapes would refuse the revert.
     pub async fn plan_revert(&self, revert: &Revert) -> Result<Reverted, ClientError> {
-        self.for_one_call().send_revert(revert, None, drop).await
+        self.plan_revert_of(None, revert).await
+    }
+
+    /// What [`Client::revert_of`] would change now.
+    ///
+    /// # Errors
+    /// As [`Client::plan_revert`].
+    pub async fn plan_revert_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Reverted, ClientError> {
+        self.for_one_call().send_revert(load, revert, None, drop).await
     }
 
     /// Undoes the changes between two versions as one new transaction, and keeps later work. The result has no version if there was
@@ -48,20 +58,36 @@ impl Client {
     /// # Errors
     /// As [`Client::difference`]; [`ClientError::OutcomeUnknown`] if api nodes have failed on the way. It is safe to revert again.
     pub async fn revert(&self, revert: &Revert, progress: impl FnMut(u64)) -> Result<Reverted, ClientError> {
+        self.revert_of(None, revert, progress).await
+    }
+
+    /// As [`Client::revert`]. With a load, it undoes only the transactions of that load, and keeps those between them.
+    /// [`Client::find_load`] returns the versions for it.
+    ///
+    /// # Errors
+    /// As [`Client::revert`].
+    pub async fn revert_of(
+        &self,
+        load: Option<LoadId>,
+        revert: &Revert,
+        progress: impl FnMut(u64),
+    ) -> Result<Reverted, ClientError> {
         let client = self.for_one_call();
         let id = client.generate_id().await?.1;
-        let reverted = client.send_revert(revert, Some(id), progress).await?;
+        let reverted = client.send_revert(load, revert, Some(id), progress).await?;
         reverted.version.inspect(|version| self.observe(*version));
         Ok(reverted)
     }
 
     async fn send_revert(
         &self,
+        load: Option<LoadId>,
         revert: &Revert,
         id: Option<TransactionId>,
         mut progress: impl FnMut(u64),
     ) -> Result<Reverted, ClientError> {
-        let request = ApiRevert { revert: revert.clone(), id, user: self.user.clone() };
+        let revert = ApiRevert { revert: revert.clone(), id, user: self.user.clone() };
+        let request = RevertRequest { revert, options: ChangesOptions { load } };
         // Once an attempt has ended without a result, no later error shows that nothing was changed.
         let mut unknown = None;
         let panics = Panics::default();
@@ -88,10 +114,10 @@ impl Client {
     /// One attempt. The inner error is that of an api node which had begun to work.
     async fn follow_revert(
         &self,
-        request: &ApiRevert,
+        request: &RevertRequest,
         progress: &mut impl FnMut(u64),
     ) -> Result<Result<Reverted, (Name, CallError)>, ClientError> {
-        let changes = request.id.map_or(Changes::Nothing, Changes::Planned);
+        let changes = request.revert.id.map_or(Changes::Nothing, Changes::Planned);
         let (node, mut replies, mut reply) = self.open_stream(request, changes).await?;
         loop {
             match reply {

@@ -11,6 +11,7 @@
 #![deny(missing_docs)]
 
 pub mod env;
+pub mod load;
 pub mod message;
 #[doc(hidden)]
 pub mod probe;

@@ -11,13 +11,14 @@ use beam_wire::message::api::{ApiCommitted, ApiLoad, ApiPlace, ApiStatus};
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::health::ApiHealth;
-use beam_wire::message::history::{ApiHistory, ApiPast, ApiRevert, ApiVersionAt};
+use beam_wire::message::history::{ApiHistory, ApiPast, ApiVersionAt};
 use beam_wire::message::kind::{Admission, Server, about};
+use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
 use beam_wire::message::log::Place;
 use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
-use beam_wire::message::request::{ApiModify, TransactRequest};
+use beam_wire::message::request::{ApiModify, RevertRequest, TransactRequest};
 use beam_wire::message::search::ApiIndexes;
 use beam_wire::quic::Incoming;
 use beam_wire::{CallError, Code, Position};
@@ -99,10 +100,19 @@ impl ApiRole {
                     let history = Box::pin(api.history.list(&call.request, deadline)).await?;
                     call.reply(&history).await
                 }
+                Kind::ApiHistoryRows => {
+                    let mut call = call.open::<ApiHistoryRows>()?;
+                    let rows = Box::pin(api.history.rows(&call.request, deadline)).await?;
+                    call.reply(&rows).await
+                }
+                Kind::ApiFindLoad => {
+                    let mut call = call.open::<ApiFindLoad>()?;
+                    call.reply(&Box::pin(api.history.find_load(call.request.id, deadline)).await?).await
+                }
                 Kind::ApiDifference => Box::pin(api.history.difference(call.open()?, deadline)).await,
                 Kind::ApiRevert => {
-                    let call = call.open::<ApiRevert>()?;
-                    let sender = sender(call.request.user.clone());
+                    let call = call.open::<RevertRequest>()?;
+                    let sender = sender(call.request.revert.user.clone());
                     Box::pin(api.history.revert(call, &sender, deadline)).await
                 }
                 Kind::ApiRetry => {

@@ -21,6 +21,7 @@ use beam_wire::command::{Bulk, Command, FactRef, Transact, Verdict};
 use beam_wire::env::Env;
 use beam_wire::error::Retry;
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::load::LoadReceipt;
 use beam_wire::message::api::ApiWatchFrom;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::log::{Entries, Entry, Place};
@@ -224,10 +225,11 @@ fn runs(frame: Entries) -> Vec<Run> {
 }
 
 impl Written {
-    /// Every fact that it deletes or inserts, and how it is written.
+    /// Every fact that it deletes or inserts, and how it is written. The receipts of loads are only for the history.
     fn facts(&self) -> impl Iterator<Item = (Fact, FactRef)> {
         let Transact { deletes, inserts, .. } = &self.transact;
-        deletes.iter().chain(inserts).map(|written| (written.fact(&self.ids), *written))
+        let facts = deletes.iter().chain(inserts).map(|written| (written.fact(&self.ids), *written));
+        facts.filter(|(fact, _)| !LoadReceipt::is_one(fact))
     }
 
     /// What it changes, given the facts that exist before it. Updates them to those that exist after it.

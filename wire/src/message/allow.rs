@@ -113,6 +113,8 @@ mod tests {
         ApiHistory     - - -  r w a
         ApiDifference  - - -  r w a
         ApiRevert      - - -  - w a
+        ApiHistoryRows - - -  r w a
+        ApiFindLoad    - - -  r w a
         LogBackups     - - A  - - a
         LogBackupNote  - - -  - - a
         ApiBackups     - - -  r w a

@@ -5,11 +5,14 @@ use crate::command::{AccessPath, Builder, READS_MAX, Transact};
 use crate::ids::{Position, TransactionId, Version};
 use crate::term::{Term, TermId};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 /// The graph of the settings, which queries and exports skip.
 const GRAPH: &str = "urn:beam:config";
 const KEY_PREFIX: &str = "urn:beam:key:";
 const SHELF_PREFIX: &str = "urn:beam:receipt:";
+const SHELVES: u64 = 3;
+const DAY_SECONDS: u64 = 86_400;
 
 /// Returns the version that a position means now, with the identity of its log. It waits for no query, and fails while the views
 /// do not cover all ranges.
@@ -81,6 +84,12 @@ impl Receipt {
     /// The predicate of the receipts on a shelf.
     pub fn predicate(shelf: u8) -> Term {
         Term::Iri(format!("{SHELF_PREFIX}{shelf}"))
+    }
+
+    /// The shelf for the receipts of a day. Gateways empty it on the second day after.
+    #[doc(hidden)]
+    pub fn shelf_at(unix_time: Duration) -> u8 {
+        (unix_time.as_secs() / DAY_SECONDS % SHELVES) as u8
     }
 
     /// The first receipt that a transaction inserts.

@@ -202,6 +202,8 @@ kinds! {
     ApiEvaluate      = 170, 4, Api(Admission::Query),   [],               Some(Reader);
     ApiPlan          = 171, 4, Api(Admission::Query),   [],               Some(Reader);
     ApiModify        = 172, 4, Api(Admission::Update),  [],               Some(Writer);
+    ApiHistoryRows   = 192, 4, Api(Admission::Own),     [],               Some(Reader);
+    ApiFindLoad      = 193, 4, Api(Admission::Own),     [],               Some(Reader);
 
     LogAppend        =  16, 1, Translated,              [Log, Api],       Some(Admin);
     LogRead          =  17, 1, Translated,              [View, Api],      Some(Admin);

@@ -4,6 +4,8 @@ use super::api::{CountedOutcome, QueryReply, TransactReply};
 use super::condition::Condition;
 use super::contain::QueryText;
 use super::fragment::{FragmentOptions, FragmentRows};
+use super::history::{ApiDifference, ApiRevert, DifferenceReply, RevertReply};
+use super::loads::LoadId;
 use super::query::{AdjacencyLists, Piece, QueryPlan, ResultChunk, Traversal, Wanted};
 use super::scope::Scope;
 use super::tagged::{Tagged, calls_with_options, options};
@@ -18,6 +20,8 @@ calls_with_options! {
     ApiPlan: ApiPlan + QueryOptions -> QueryPlan;
     ApiModify: ApiModify + UpdateOptions -> CountedOutcome;
     ApiTransact: TransactRequest + TransactOptions -> TransactReply;
+    ApiDifference: DifferenceRequest + ChangesOptions -> DifferenceReply;
+    ApiRevert: RevertRequest + ChangesOptions -> RevertReply;
     ViewEvaluate: ViewEvaluate + QueryOptions -> ResultChunk;
     ViewPartial: FragmentRequest + PartialOptions -> FragmentReply;
     ViewTraverse: TraverseRequest + TraverseOptions -> AdjacencyLists;
@@ -208,6 +212,34 @@ pub struct TransactRequest {
     /// Its options.
     #[serde(skip)]
     pub options: TransactOptions,
+}
+
+options! {
+    /// Which of the changes between two versions are meant.
+    pub struct ChangesOptions {
+        /// Only those that the transactions of this load have made.
+        1 required load: Option<LoadId>,
+    }
+}
+
+/// Streams the facts that only one of two versions has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DifferenceRequest {
+    /// The versions and the facts.
+    pub difference: ApiDifference,
+    /// Its options.
+    #[serde(skip)]
+    pub options: ChangesOptions,
+}
+
+/// Plans a revert, or commits it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RevertRequest {
+    /// What to undo.
+    pub revert: ApiRevert,
+    /// Its options.
+    #[serde(skip)]
+    pub options: ChangesOptions,
 }
 
 /// Runs a fragment of a query on a range of subjects or objects.

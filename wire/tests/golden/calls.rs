@@ -377,6 +377,8 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiHistory => names::<history::ApiHistory>(kind),
         Kind::ApiDifference => names::<history::ApiDifference>(kind),
         Kind::ApiRevert => names::<history::ApiRevert>(kind),
+        Kind::ApiHistoryRows => names::<beam_wire::message::loads::ApiHistoryRows>(kind),
+        Kind::ApiFindLoad => names::<beam_wire::message::loads::ApiFindLoad>(kind),
         Kind::LogSeal => {
             samples.add("one", LogSeal);
             samples.add("one", LogIndex(5000));

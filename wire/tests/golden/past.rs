@@ -1,11 +1,14 @@
 //! Samples of the calls about the past.
 
 use super::Samples;
+use super::requests::request;
 use super::values::version;
 use beam_wire::command::{Stamp, Writer};
 use beam_wire::message::api::{ApiTransact, FactChange};
 use beam_wire::message::history::*;
+use beam_wire::message::loads::*;
 use beam_wire::message::log::{LogClock, LogStamps, Stamps};
+use beam_wire::message::request::{ChangesOptions, DifferenceRequest, RevertRequest};
 use beam_wire::message::view::*;
 use beam_wire::{Epoch, Fact, LogIndex, Name, Position, Range, Term, TermId, Timestamp, TransactionId, Version};
 
@@ -26,6 +29,7 @@ pub fn add(samples: &mut Samples) {
     samples.add("two", Stamps { stamps: vec![Some(Stamp { time: TIME, writer: writer() }), None] });
     of_views(samples);
     of_api_nodes(samples);
+    of_loads(samples);
 }
 
 fn of_views(samples: &mut Samples) {
@@ -71,4 +75,31 @@ fn of_api_nodes(samples: &mut Samples) {
     let listed = vec![(after, change())];
     let reverted = Reverted { version: Some(until), inserted: 1, deleted: 2, conflicts: 4, late_conflicts: 3, listed };
     samples.add("done", RevertReply::Done(reverted));
+}
+
+fn of_loads(samples: &mut Samples) {
+    let (after, until) = (Version { index: LogIndex(300), ..version() }, version());
+    let id = LoadId { born: LogIndex(299), random: 300 };
+    samples.add("one", id);
+    samples.add("one", ApiFindLoad { id });
+    samples.add("one", LoadSpan { after, until });
+
+    let history = ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
+    samples.add("one", ApiHistoryRows { history, listed: vec![id] });
+    let load =
+        LoadRecord { id, first: after, transactions: 2, files: vec!["a.nt".into()], file_count: 1, is_exact: true };
+    samples.add("one", load.clone());
+    let record = TransactionRecord { version: until, time: None, writer: None, inserted: 300, deleted: 0 };
+    let row = HistoryRow { record, load: Some(load) };
+    samples.add("one", row.clone());
+    let page = HistoryPage { until: after, listed: vec![id] };
+    assert_eq!(page.to_string().parse(), Ok(page.clone()));
+    samples.add("one", page.clone());
+    samples.add("one", HistoryRows { rows: vec![row], next: Some(page) });
+
+    let options = ChangesOptions { load: Some(id) };
+    let difference = ApiDifference { after, until, subset: Subset::default() };
+    request(samples, DifferenceRequest { difference, options: options.clone() });
+    let revert = Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
+    request(samples, RevertRequest { revert: ApiRevert { revert, id: None, user: None }, options });
 }

@@ -84,7 +84,7 @@ pub fn add(samples: &mut Samples) {
     samples.add("lacks-term", FragmentReply::LacksTerm);
 }
 
-fn request<C: Call + PartialEq + Debug>(samples: &mut Samples, request: C) {
+pub fn request<C: Call + PartialEq + Debug>(samples: &mut Samples, request: C) {
     let encoded = Encoded::of(&request);
     assert_eq!(encoded.decode(), Ok(request));
     samples.text(type_name::<C>(), "one", hex(&encoded.bytes()));

@@ -87,7 +87,7 @@ impl Past {
                 let of_subjects = Span { subjects: Some(subjects(changes)), ..undone.span.clone() };
                 let since = Span { after: undone.span.at.index, at: later.at, ..of_subjects.clone() };
                 let mut done_already = Ascending::of(fanout.difference(since, None, IDLE_MAX));
-                let mut earlier = fanout.difference(of_subjects, None, IDLE_MAX);
+                let mut earlier = undone.changes_in(self, of_subjects);
                 while let Some(page) = earlier.try_next().await? {
                     for Changed { fact, .. } in page {
                         if !done_already.has(&fact).await? {

@@ -1,5 +1,6 @@
 //! Streams what two versions differ in, with the terms of the facts.
 
+use super::loads::Chosen;
 use super::{IDLE_MAX, Past};
 use async_fn_stream::try_fn_stream;
 use beam_engine::CHUNK_BYTES;
@@ -9,6 +10,7 @@ use beam_wire::command::Builder;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::history::{ApiDifference, DifferenceReply};
+use beam_wire::message::request::DifferenceRequest;
 use beam_wire::message::view::Changed;
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Fact, Version};
@@ -17,14 +19,21 @@ use tokio::time::Instant;
 
 impl Past {
     /// Answers [`ApiDifference`].
-    pub(crate) async fn difference(&self, mut call: Handle<ApiDifference>, deadline: Instant) -> Result<(), CallError> {
+    pub(crate) async fn difference(
+        &self,
+        mut call: Handle<DifferenceRequest>,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
         let _admitted = self.limit.enter()?;
-        let ApiDifference { after, until, subset } = call.request.clone();
+        let ApiDifference { after, until, subset } = call.request.difference.clone();
         let span = self.span(after, until, &subset, deadline).await?;
         let at = span.at;
         let mut reply = DifferenceReply::default();
         call.reply(&reply).await?;
-        let mut changes = self.with_terms(at, self.sources.fanout.difference(span, None, IDLE_MAX));
+        let chosen = &Chosen::of(self, call.request.options.load, &span, deadline).await?;
+        let pages = self.sources.fanout.difference(span, None, IDLE_MAX);
+        let pages = pages.map_ok(|page| page.into_iter().filter(|change| chosen.contains(change.by)).collect());
+        let mut changes = self.with_terms(at, pages.boxed());
         let mut bytes = 0;
         while let Some((_, change)) = changes.try_next().await? {
             bytes += Builder::bytes_of(&change.fact, change.graph.as_ref());

@@ -3,7 +3,7 @@
 use super::{Past, check_order, span_of};
 use beam_wire::message::history::{ApiHistory, HISTORY_MAX, History, TransactionRecord};
 use beam_wire::message::view::{EntryEffect, Span};
-use beam_wire::{CallError, Code, LogIndex, Position, Version};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Position, Version};
 use tokio::time::Instant;
 
 /// Views read all changes of the entries that they are asked for. So they are asked for the newest few, and then for so many times more.
@@ -13,6 +13,16 @@ impl Past {
     /// Answers [`ApiHistory`].
     pub(crate) async fn list(&self, request: &ApiHistory, deadline: Instant) -> Result<History, CallError> {
         let _admitted = self.limit.enter()?;
+        let span = self.listed_span(request, deadline).await?;
+        let (at, limit) = (span.at, request.limit);
+        let mut effects = self.effects(span, limit + 1, deadline).await?;
+        let more_until = effects.get(limit as usize).map(|effect| Version { index: effect.index, ..at });
+        effects.truncate(limit as usize);
+        Ok(History { transactions: self.records(at.epoch, effects, deadline).await, more_until })
+    }
+
+    /// The entries and the facts that a valid request names.
+    pub(super) async fn listed_span(&self, request: &ApiHistory, deadline: Instant) -> Result<Span, CallError> {
         let ApiHistory { after, until, subset, limit } = request;
         if !(1..=HISTORY_MAX).contains(limit) {
             return Err(CallError::never(
@@ -26,25 +36,36 @@ impl Past {
             None => LogIndex(0),
         };
         check_order(after, at)?;
-        let mut effects = self.effects(span_of(subset, after, at), *limit + 1, deadline).await?;
-        let more_until = effects.get(*limit as usize).map(|effect| Version { index: effect.index, ..at });
-        effects.truncate(*limit as usize);
+        Ok(span_of(subset, after, at))
+    }
 
+    /// Adds the times and the writers that the log has.
+    pub(super) async fn records(
+        &self,
+        epoch: Epoch,
+        effects: Vec<EntryEffect>,
+        deadline: Instant,
+    ) -> Vec<TransactionRecord> {
         let indexes = effects.iter().map(|effect| effect.index).collect();
-        let stamps = self.stamps(at.epoch, indexes, deadline).await.unwrap_or_else(|error| {
+        let stamps = self.stamps(epoch, indexes, deadline).await.unwrap_or_else(|error| {
             tracing::info!("the history is listed without writers, because no log node has sent them: {error}");
             Vec::new()
         });
         let mut stamps = stamps.into_iter();
         let record = |EntryEffect { index, marked, inserted, deleted }| {
             let (time, writer) = stamps.next().flatten().map(|stamp| (stamp.time, stamp.writer)).unzip();
-            TransactionRecord { version: Version { index, ..at }, time: time.or(marked), writer, inserted, deleted }
+            TransactionRecord { version: Version { epoch, index }, time: time.or(marked), writer, inserted, deleted }
         };
-        Ok(History { transactions: effects.into_iter().map(record).collect(), more_until })
+        effects.into_iter().map(record).collect()
     }
 
     /// The newest effects of that part of a span which the history still has.
-    async fn effects(&self, mut span: Span, limit: u32, deadline: Instant) -> Result<Vec<EntryEffect>, CallError> {
+    pub(super) async fn effects(
+        &self,
+        mut span: Span,
+        limit: u32,
+        deadline: Instant,
+    ) -> Result<Vec<EntryEffect>, CallError> {
         let (first, mut effects, mut window) = (span.after, Vec::new(), u64::from(limit));
         while effects.len() < limit as usize {
             let oldest = self.oldest(span.at)?.index;

@@ -2,7 +2,7 @@
 //!
 //! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts, and [`difference`] what two versions
 //! differ in. [`revert`] commits the [`inverse`] of what is to be [`undone`], unless it has [`conflicts`] with later
-//! work.
+//! work. [`loads`] finds the transactions of a load, and [`rows`] lists each load as one row.
 //!
 //! Views know what has changed, and the time to a second. Only the log has writers and milliseconds. So everything works without the log
 //! nodes, or after a truncation, and is then less exact.
@@ -11,7 +11,9 @@ mod conflicts;
 mod difference;
 mod inverse;
 mod list;
+mod loads;
 mod revert;
+mod rows;
 mod times;
 mod undone;
 

@@ -16,6 +16,7 @@ use crate::write::{AwaitVerdict, Order, Parts, Plan, Replan, Route, Sender};
 use beam_wire::command::{AccessPath, Builder};
 use beam_wire::env::Size;
 use beam_wire::message::history::{ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, RevertReply, Reverted};
+use beam_wire::message::request::RevertRequest;
 use beam_wire::message::view::{Changed, KEYS_MAX, Span};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Code, LogIndex, TransactionId, Version};
@@ -50,19 +51,21 @@ impl Past {
     /// Answers [`ApiRevert`].
     pub(crate) async fn revert(
         &self,
-        mut call: Handle<ApiRevert>,
+        mut call: Handle<RevertRequest>,
         sender: &Sender,
         deadline: Instant,
     ) -> Result<(), CallError> {
         let _admitted = self.limit.enter()?;
-        let ApiRevert { revert, id, .. } = call.request.clone();
+        let ApiRevert { revert, id, .. } = call.request.revert.clone();
+        let load = call.request.options.load;
         let is_user_admin = sender.is_admin && revert.subset.reverts_settings(sender.writer.user.as_ref());
         let sender = &Sender { is_user_admin, ..sender.clone() };
-        let undone = Undone::of(self, &revert, sender, deadline).await?;
+        let mut undone = Undone::of(self, &revert, sender, deadline).await?;
         let on_conflict = revert.on_conflict;
         self.writes.format.check_takes_bulks().await?;
         let progress = AtomicU64::new(0);
         let mut working = pin!(async {
+            undone.choose(self, load, deadline).await?;
             let small = self.if_small(&undone).await?;
             let reverting = Reverting { past: self, undone, small, on_conflict, progress: &progress, deadline };
             match id {

@@ -5,6 +5,7 @@
 //! - New prefixes, if several transactions are undone together with data. A load stores its prefixes after its facts,
 //!   so going back to the version of a load would otherwise keep the facts, and lose their prefixes.
 
+use super::loads::Chosen;
 use super::{IDLE_MAX, Past};
 use crate::write::Sender;
 use beam_engine::QueryError;
@@ -12,9 +13,10 @@ use beam_fanout::past::ChangePages;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::history::Revert;
-use beam_wire::message::view::{GraphChoice, Span};
+use beam_wire::message::loads::LoadId;
+use beam_wire::message::view::{Changed, GraphChoice, Span};
 use beam_wire::settings::{PREFIX, RESERVED};
-use beam_wire::{CallError, Fact, Term, TermId};
+use beam_wire::{CallError, Term, TermId};
 use foldhash::HashSet;
 use futures::{StreamExt, TryStreamExt};
 use tokio::time::Instant;
@@ -23,6 +25,7 @@ use tokio::time::Instant;
 pub(super) struct Undone {
     /// The span that contains every change to undo. It may also contain changes that stay.
     pub span: Span,
+    chosen: Chosen,
     includes_system: bool,
     /// The predicates whose facts stay in the graph of the settings.
     spared: HashSet<TermId>,
@@ -47,16 +50,25 @@ impl Undone {
             }
             _ => {}
         }
-        Ok(Undone { span, includes_system, spared })
+        Ok(Undone { span, chosen: Chosen::ALL, includes_system, spared })
+    }
+
+    /// With a load, the changes that other transactions have made between its transactions stay.
+    pub async fn choose(&mut self, past: &Past, load: Option<LoadId>, deadline: Instant) -> Result<(), CallError> {
+        self.chosen = Chosen::of(past, load, &self.span, deadline).await?;
+        Ok(())
     }
 
     /// The changes of a span, without those of facts that the revert leaves alone.
     pub fn changes_in<'a>(&'a self, past: &'a Past, span: Span) -> ChangePages<'a> {
         let pages = past.sources.fanout.difference(span, None, IDLE_MAX);
-        pages.map_ok(|page| page.into_iter().filter(|change| self.covers(&change.fact)).collect()).boxed()
+        pages.map_ok(|page| page.into_iter().filter(|change| self.covers(change)).collect()).boxed()
     }
 
-    fn covers(&self, fact: &Fact) -> bool {
+    fn covers(&self, Changed { fact, by, .. }: &Changed) -> bool {
+        if *by <= self.span.at.index && !self.chosen.contains(*by) {
+            return false;
+        }
         let is_spared = fact.graph == RESERVED.settings && self.spared.contains(&fact.predicate);
         !is_spared && (self.includes_system || !RESERVED.is_system(&fact.graph))
     }

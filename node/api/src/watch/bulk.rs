@@ -10,6 +10,7 @@ use beam_fanout::snapshot::facts::{FactVersion, copy_versions};
 use beam_fanout::snapshot::{Batch, Wanted, pages_with_terms, with_terms};
 use beam_wire::command::{Bulk, Verdict};
 use beam_wire::fact::GraphPattern;
+use beam_wire::load::LoadReceipt;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::view::{GraphChoice, Span};
 use beam_wire::{CallError, Code, Fact, LogIndex, Range, TermId, Version};
@@ -50,7 +51,8 @@ impl Watches {
         let span = |graphs| Span { after: LogIndex(at.index.0 - 1), at, range: Range::ALL, graphs, subjects: None };
         let spans: Vec<Span> = graphs.into_iter().map(span).collect();
         let pages = stream::iter(spans).flat_map(move |span| fanout.difference(span, Some(inserted), STEP_TIMEOUT));
-        let pages = pages.map_ok(|page| page.iter().map(|change| change.fact).collect()).boxed();
+        let is_sent = |fact: &beam_wire::Fact| !LoadReceipt::is_one(fact);
+        let pages = pages.map_ok(move |page| page.iter().map(|change| change.fact).filter(is_sent).collect()).boxed();
         let batches = pages_with_terms(&self.env, fanout, &self.sources.terms, wanted, pages);
         send_batches(watcher, at, inserted, batches).await
     }

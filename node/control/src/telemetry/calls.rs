@@ -28,7 +28,7 @@ fn name(kind: Kind) -> Option<&'static str> {
         Kind::ApiEvaluate => "query",
         Kind::ApiModify | Kind::ApiAddPrefixes => "update",
         Kind::ApiTransact => "transact",
-        Kind::ApiHistory | Kind::ApiDifference => "history",
+        Kind::ApiHistory | Kind::ApiHistoryRows | Kind::ApiFindLoad | Kind::ApiDifference => "history",
         Kind::ApiRevert => "revert",
         Kind::ApiGraph => "graph",
         Kind::ViewLookup

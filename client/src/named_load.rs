@@ -1,0 +1,107 @@
+//! Loads that are one row of the history, and are reverted as one. [`beam_wire::load`] says how their transactions are marked.
+
+use crate::client::{Client, lock};
+use crate::error::ClientError;
+use crate::reach::Changes;
+use beam_wire::command::Builder;
+use beam_wire::load::{LoadReceipt, SUBJECT};
+use beam_wire::message::Kind;
+use beam_wire::message::condition::Receipt;
+use beam_wire::message::loads::{ApiFindLoad, LoadId, LoadSpan};
+use beam_wire::{Position, Term};
+use std::sync::{Mutex, OnceLock};
+
+/// The receipts that one transaction deletes: they fit into one log entry.
+const DELETED_AT_ONCE: usize = 2048;
+
+/// Transactions that belong together. Write them with [`Client::load_file`], or add [`Client::load_receipt`] to each, and then call
+/// [`Client::end_load`].
+#[derive(Debug, Default)]
+pub struct NamedLoad {
+    /// It holds none if the api nodes are of a release that knows no loads.
+    id: OnceLock<Option<LoadId>>,
+    /// The receipts that may be in the database.
+    receipts: Mutex<Vec<[Term; 3]>>,
+    /// An interrupted load whose receipts may be there, too.
+    resumed: Mutex<Option<LoadId>>,
+}
+
+impl NamedLoad {
+    /// A new load. It gets its name with its first transaction.
+    pub fn new() -> NamedLoad {
+        NamedLoad::default()
+    }
+
+    /// Makes it the rest of a load that was interrupted, unless it has a name already.
+    pub fn resume(&self, id: LoadId) {
+        self.id.get_or_init(|| Some(id));
+        *lock(&self.resumed) = Some(id);
+    }
+
+    /// Its name. None before its first transaction, and if the api nodes are of a release that knows no loads.
+    pub fn id(&self) -> Option<LoadId> {
+        self.id.get().copied().flatten()
+    }
+}
+
+impl Client {
+    /// The fact that a transaction must insert into [`Receipt::graph`] to belong to a load. `facts` is the number of its facts from
+    /// `file`. None if the api nodes are of a release that knows no loads.
+    ///
+    /// # Errors
+    /// As [`Client::version_of`].
+    pub async fn load_receipt(
+        &self,
+        load: &NamedLoad,
+        file: &str,
+        facts: u64,
+    ) -> Result<Option<[Term; 3]>, ClientError> {
+        if load.id.get().is_none() {
+            let id = self.new_load_id().await?;
+            load.id.get_or_init(|| id);
+        }
+        let Some(id) = load.id() else { return Ok(None) };
+
+        let receipt = LoadReceipt { load: id, nonce: self.env().random_u64(), facts, file: file.into() };
+        let fact = receipt.to_fact(Receipt::shelf_at(self.env().unix_time()));
+        lock(&load.receipts).push(fact.clone());
+        Ok(Some(fact))
+    }
+
+    async fn new_load_id(&self) -> Result<Option<LoadId>, ClientError> {
+        let knows_loads = self.anywhere(Kind::ApiFindLoad, Changes::Nothing, |peer, _| {
+            Box::pin(async move { Ok(peer.support().has(Kind::ApiFindLoad)) })
+        });
+        match knows_loads.await {
+            Ok(false) | Err(ClientError::NodeTooOld { .. }) => return Ok(None),
+            other => other?,
+        };
+        let born = self.version_of(Position::Latest).await?.version.index;
+        Ok(Some(LoadId { born, random: self.env().random_u64() as u32 }))
+    }
+
+    /// Deletes the receipts that a load has written so far, which only the history needs. The load may go on afterwards.
+    ///
+    /// # Errors
+    /// As [`Client::write`]. The load is intact, and a gateway deletes the receipts within two days.
+    pub async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
+        let receipts = std::mem::take(&mut *lock(&load.receipts));
+        for some in receipts.chunks(DELETED_AT_ONCE) {
+            let mut deletes = Builder::new();
+            some.iter().try_for_each(|fact| deletes.delete(fact.clone(), Some(Receipt::graph())))?;
+            self.write(deletes).await?;
+        }
+        let Some(id) = lock(&load.resumed).take() else { return Ok(()) };
+        let of_load = format!("VALUES ?key {{ <{SUBJECT}> }} ?key ?shelf ?text FILTER STRSTARTS(?text, '{id} ')");
+        self.delete_receipts_where(&of_load).await
+    }
+
+    /// The versions between which a load has committed, for [`Client::revert_of`] and [`Client::difference_of`].
+    ///
+    /// # Errors
+    /// [`beam_wire::Code::TooOld`] if it began before the history, and [`beam_wire::Code::Invalid`] if the history has none of its
+    /// transactions; otherwise as [`Client::history`].
+    pub async fn find_load(&self, id: LoadId) -> Result<LoadSpan, ClientError> {
+        self.ask_any(&ApiFindLoad { id }).await
+    }
+}
