@@ -8,7 +8,7 @@ pub mod record;
 pub mod replace;
 pub mod skipped;
 
-use beam_client::{Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress};
+use beam_client::{Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress, NamedLoad};
 use beam_rdf::batch::{BatchError, Batches, Mark};
 use futures::TryStreamExt;
 use std::collections::VecDeque;
@@ -40,12 +40,13 @@ pub async fn load(
             progress(&loaded);
         }
     };
-    load_with(client, batches, LoadOptions::default().in_flight(in_flight), report).await
+    load_with(client, None, batches, LoadOptions::default().in_flight(in_flight), report).await
 }
 
-/// As [`load`], and reports how far the load is.
+/// As [`load`], and reports how far the load is. With a named load and the name of a file, the history lists it as a part of that load.
 pub async fn load_with(
     client: &Client,
+    file: Option<(&NamedLoad, &str)>,
     batches: Batches,
     options: LoadOptions,
     mut report: impl FnMut(Event<'_>),
@@ -65,7 +66,10 @@ pub async fn load_with(
         LoadEvent::Waiting { error } => report(Event::Waiting(error)),
         _ => {}
     };
-    client.load_with(stream, options, report).await
+    match file {
+        Some((load, name)) => client.load_file(load, name, stream, options, report).await,
+        None => client.load_with(stream, options, report).await,
+    }
 }
 
 /// Where the batches end that were read, from the first one on that is not known to be committed.

@@ -136,6 +136,22 @@ suite("history", () => {
     await tab.load("about:blank");
   });
 
+  historyStory("names a load by its files, and reverts it", async (tab) => {
+    const name = "<img class='planted' src='x'>.n3";
+    const body = new FormData();
+    body.append("file", new Blob(["<urn:test:a> <urn:test:p> 1, 2 ."]), name);
+    body.append("file", new Blob(["<urn:test:b> <urn:test:p> 3 ."]), "no-extension");
+    assert.ok((await fetch(`${BEAM}/store?${new URLSearchParams({ graph })}`, { method: "POST", body })).ok);
+    await insert("<urn:test:c> <urn:test:p> 4");
+    await filter(tab);
+    await tab.sees("#history-status", /^1 transaction and 1 load/);
+    await tab.sees(`${nth(2)} .files`, /^<img class='planted' src='x'>\.n3, no-extension load-/);
+    await openRevert(tab, 2);
+    await tab.click("dialog [value=refuse]");
+    await tab.sees("#toast", /0 facts brought back, 3 deleted/);
+    assert.deepEqual([await ask(inGraph("?s ?p 4")), await ask(inGraph("?s ?p 3"))], [true, false]);
+  });
+
   historyStory("offers a reader no revert", async (tab) => {
     const info = await (await fetch(`${BEAM}/api/info`)).json();
     await tab.intercept("*/api/info", () => ({ ...info, role: "reader", writes: false }));

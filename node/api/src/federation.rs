@@ -166,20 +166,13 @@ impl beam_engine::Web for Calls {
             let Received { response, body, _held } = self.fetch(url, None, &memory).await?;
             let options =
                 beam_rdf::read::Options { graph: graph.map(|iri| Term::Iri(iri.into())), ..response.options(url) };
-            let unknown = || {
-                failure(format!(
-                    "neither the type {:?} nor the name shows an RDF format: use `beam load --format`",
-                    response.media_type()
-                ))
-            };
-            let format = options.format.ok_or_else(unknown)?;
             let allowance = Allowance::new(EXPANSION_MAX * self.allowed.policy.response_bytes, memory.max as u64)
                 .holding_little_text();
             let _cancel = Cancel(allowance.clone());
             let (number, released) = (self.env.random_u64(), allowance.clone());
             let quads = self
                 .env
-                .blocking(move || options.read_body(Cursor::new(body), "the document", format, number, allowance))
+                .blocking(move || options.read_body(Cursor::new(body), "the document", None, number, allowance))
                 .await;
             let sized = move |quad: Quad| {
                 released.release();

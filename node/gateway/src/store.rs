@@ -186,6 +186,7 @@ fn respond(exchange: &Exchange<'_>, written: &Written, uploaded: &Uploaded) -> R
     let mut response = match exchange.wants_representation() {
         true => json(&json!({
             "version": written.version.to_string(), "facts": facts, "ignored_keys": uploaded.ignored_keys,
+            "load": uploaded.load.filter(|_| !written.is_repeat()).map(|load| load.to_string()),
         })),
         false => empty(StatusCode::NO_CONTENT),
     };

@@ -6,7 +6,7 @@ use super::exchange::Exchange;
 use super::negotiate::{GRAPHS, essence, list};
 use super::problem::Problem;
 use super::share::Work;
-use beam_client::{Builder, BulkTransaction};
+use beam_client::{Builder, BulkTransaction, LoadId, NamedLoad, Receipt};
 use beam_engine::MEMORY_BYTES;
 use beam_rdf::read::{Allowance, Encoding, Format, Options, Progress, Quad, ReadError};
 use beam_wire::{Code, Term};
@@ -34,6 +34,18 @@ const NAMES_MAX: usize = 1000;
 /// What the parser of forms may buffer: the text before a file, and its headers. It searches all of that again for each chunk.
 const FORM_BUFFER_BYTES_MAX: usize = 2 << 20;
 
+/// Media types that say nothing about the format, which the content must show then.
+const PACKED: [&str; 8] = [
+    "application/octet-stream",
+    "application/zip",
+    "application/x-zip-compressed",
+    "application/gzip",
+    "application/x-gzip",
+    "application/zstd",
+    "application/x-bzip2",
+    "application/x-xz",
+];
+
 /// Where facts go.
 pub enum Destination {
     /// Into one graph; none is the default graph. Facts that name another one are refused.
@@ -43,11 +55,24 @@ pub enum Destination {
 }
 
 impl Destination {
-    /// The graph of the facts that name none.
-    fn of_triples(&self, format: Format) -> Option<Term> {
-        match self {
-            Destination::Dataset(_) if matches!(format, Format::NQuads | Format::TriG) => None,
-            Destination::Graph(graph) | Destination::Dataset(graph) => graph.clone(),
+    /// How a document is read for it. `store` is the URL of the graph store.
+    fn options(&self, syntax: Syntax, store: String) -> Options {
+        let (Destination::Graph(graph) | Destination::Dataset(graph)) = self;
+        let keeps_default_graph = matches!(self, Destination::Dataset(_));
+        let has_graphs = matches!(syntax.format.or(syntax.expected), Some(Format::NQuads | Format::TriG));
+        let base = match graph {
+            Some(Term::Iri(iri)) if !(keeps_default_graph && has_graphs) => iri.clone(),
+            _ => store,
+        };
+        let Syntax { format, expected, encoding } = syntax;
+        Options {
+            format,
+            expected,
+            encoding,
+            base: Some(base),
+            graph: graph.clone(),
+            keeps_default_graph,
+            ..Options::default()
         }
     }
 }
@@ -63,6 +88,10 @@ pub struct Uploaded {
     pub ignored_keys: Vec<String>,
     /// The hash of its documents.
     pub content: blake3::Hasher,
+    /// Its name in the history, if it has the names of files.
+    pub load: Option<LoadId>,
+    /// The first files of a form.
+    files: Vec<String>,
 }
 
 /// A body that has not been read yet.
@@ -80,7 +109,10 @@ enum Content {
 
 #[derive(Clone, Copy)]
 struct Syntax {
-    format: Format,
+    /// The format that the sender has declared.
+    format: Option<Format>,
+    /// The format that a browser has guessed. The content may overrule it.
+    expected: Option<Format>,
     encoding: Option<Encoding>,
 }
 
@@ -93,7 +125,7 @@ impl<'e> Upload<'e> {
         let form = media_type.as_ref().filter(|media_type| media_type.essence_str() == "multipart/form-data");
         let content = match form.and_then(|form| form.get_param(mime::BOUNDARY)) {
             Some(boundary) => Content::Multipart(boundary.to_string()),
-            None => Content::Document(Syntax::of(media_type.as_ref(), None)?),
+            None => Content::Document(Syntax::of_body(media_type.as_ref())?),
         };
         let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
         let allowance = match exchange.caller.limits.memory_bytes {
@@ -110,7 +142,13 @@ impl<'e> Upload<'e> {
         to: &Destination,
         transaction: Option<&mut BulkTransaction>,
     ) -> Result<Uploaded, Problem> {
-        Ok(self.read(Sink { to, transaction, kept: None, uploaded: Uploaded::default() }).await?.uploaded)
+        let exchange = self.reader.exchange;
+        let sink = self.read(Sink { to, transaction, kept: None, uploaded: Uploaded::default() }).await?;
+        let Sink { transaction, mut uploaded, .. } = sink;
+        if let Some(transaction) = transaction {
+            uploaded.load = name_in_history(exchange, &uploaded, transaction).await?;
+        }
+        Ok(uploaded)
     }
 
     /// The triples of all its graphs, if they fit into the text of a query. Nothing is written.
@@ -139,8 +177,11 @@ impl<'e> Upload<'e> {
             let mut has_file = false;
             while let Some(file) = form.next_field().await.map_err(invalid_form)? {
                 has_file = true;
-                let syntax = Syntax::of(file.content_type(), file.file_name())?;
+                let syntax = Syntax::of_file(file.content_type(), file.file_name())?;
                 let name = file.file_name().or(file.name()).unwrap_or("body").to_owned();
+                if file.file_name().is_some() && sink.uploaded.files.len() < NAMES_MAX {
+                    sink.uploaded.files.push(name.clone());
+                }
                 let chunks = file.inspect(|_| buffered.store(0, Relaxed)).map_err(invalid_form);
                 reader.insert(&name, syntax, chunks, &mut sink).await?;
                 buffered.store(0, Relaxed);
@@ -150,6 +191,30 @@ impl<'e> Upload<'e> {
         exchange.receive(exchange.caller.limits.transfer_timeout, reading).await?;
         Ok(sink)
     }
+}
+
+/// Makes the transaction a load with the names in the parameters `file`, or else with those of the form. The
+/// [sweep](super::key::sweep) deletes the receipts: another write right now would outdate the version that the response names.
+async fn name_in_history(
+    exchange: &Exchange<'_>,
+    uploaded: &Uploaded,
+    transaction: &mut BulkTransaction,
+) -> Result<Option<LoadId>, Problem> {
+    let mut names = Vec::from_iter(exchange.parameters.all("file").take(NAMES_MAX));
+    if names.is_empty() {
+        names.extend(uploaded.files.iter().map(String::as_str));
+    }
+    let (client, load, mut facts) = (exchange.client()?, NamedLoad::new(), uploaded.facts);
+    for name in names {
+        if let Some(receipt) = client.load_receipt(&load, name, std::mem::take(&mut facts)).await? {
+            transaction.insert(receipt, Some(Receipt::graph())).await?;
+        }
+    }
+    // Views take the first receipt in the entry of a commit for that of its key, so these travel in a part.
+    if load.id().is_some() && exchange.head.headers.contains_key(super::key::HEADER) {
+        transaction.flush().await?;
+    }
+    Ok(load.id())
 }
 
 /// Takes the facts of all documents of a body.
@@ -192,19 +257,35 @@ fn invalid_form(error: multer::Error) -> Problem {
 }
 
 impl Syntax {
+    fn of_body(media_type: Option<&Mime>) -> Result<Syntax, Problem> {
+        let format = format_of(media_type);
+        if format.is_none() && !media_type.is_some_and(|media_type| PACKED.contains(&media_type.essence_str())) {
+            let types = list(GRAPHS);
+            let detail = format!(
+                "Content-Type must be one of {types}, application/zip, or application/octet-stream to let the content decide"
+            );
+            return Err(Problem::media_type(detail));
+        }
+        Ok(Syntax { format, expected: None, encoding: Syntax::encoding(media_type)? })
+    }
+
     /// Browsers and curl guess the types of files badly, so a file's name counts first.
-    fn of(media_type: Option<&Mime>, file: Option<&str>) -> Result<Syntax, Problem> {
-        let by_type = GRAPHS.iter().find(|(known, _)| Some(essence(known)) == media_type.map(Mime::essence_str));
-        let format = file.and_then(|file| Format::of_path(Path::new(file))).or(by_type.map(|(_, format)| *format));
-        let format =
-            format.ok_or_else(|| Problem::media_type(format!("Content-Type must be one of {}", list(GRAPHS))))?;
+    fn of_file(media_type: Option<&Mime>, file: Option<&str>) -> Result<Syntax, Problem> {
+        let expected = file.and_then(|file| Format::of_path(Path::new(file))).or(format_of(media_type));
+        Ok(Syntax { format: None, expected, encoding: Syntax::encoding(media_type)? })
+    }
+
+    fn encoding(media_type: Option<&Mime>) -> Result<Option<Encoding>, Problem> {
         let charset =
             media_type.and_then(|media_type| media_type.get_param(mime::CHARSET)).filter(|name| *name != mime::UTF_8);
         let unknown = |name| Problem::media_type(format!("the charset {name} is unknown: use UTF-8"));
-        let encoding =
-            charset.map(|name| Encoding::from_name(name.as_str()).ok_or_else(|| unknown(name))).transpose()?;
-        Ok(Syntax { format, encoding })
+        charset.map(|name| Encoding::from_name(name.as_str()).ok_or_else(|| unknown(name))).transpose()
     }
+}
+
+fn format_of(media_type: Option<&Mime>) -> Option<Format> {
+    let essence_of_type = media_type.map(Mime::essence_str);
+    GRAPHS.iter().find(|(known, _)| Some(essence(known)) == essence_of_type).map(|(_, format)| *format)
 }
 
 /// Reads the documents of one body.
@@ -245,7 +326,7 @@ impl Reader<'_> {
             Ok(content.finalize())
         };
         let input = Input { chunks: input, current: Bytes::new() };
-        let parsing = self.parse(name.to_owned(), syntax, sink.to.of_triples(syntax.format), input, output);
+        let parsing = self.parse(name.to_owned(), sink.to.options(syntax, self.exchange.url("store")), input, output);
         let inserting = async {
             let (Destination::Graph(own) | Destination::Dataset(own)) = sink.to;
             while let Some(batch) = batches.recv().await {
@@ -283,17 +364,13 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// `graph` is that of the facts that name none.
     async fn parse(
         &self,
         name: String,
-        syntax: Syntax,
-        graph: Option<Term>,
+        options: Options,
         input: Input,
         output: mpsc::Sender<Vec<Quad>>,
     ) -> Result<Progress, Problem> {
-        let base = if let Some(Term::Iri(iri)) = &graph { iri.clone() } else { self.exchange.url("store") };
-        let options = Options { encoding: syntax.encoding, base: Some(base), graph, ..Options::default() };
         let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
         let (fact_bytes, fact_bytes_max) = (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
         let parse = move || {
@@ -301,7 +378,8 @@ impl Reader<'_> {
                 true => Problem::of_code(Code::TooLarge, format!("{error}. Nothing was changed")),
                 false => error.into(),
             };
-            let mut quads = options.read_body(input, &name, syntax.format, load, allowance.clone()).map_err(problem)?;
+            let mut quads =
+                options.read_body(input, &name, options.format, load, allowance.clone()).map_err(problem)?;
             loop {
                 let (mut batch, mut bytes) = (Vec::new(), 0);
                 while bytes < BATCH_BYTES

@@ -61,6 +61,11 @@ pub struct Written {
 }
 
 impl Written {
+    /// Whether an earlier request with the same key has committed it.
+    pub fn is_repeat(&self) -> bool {
+        self.is_repeat
+    }
+
     /// Names the version, and says whether an earlier request has committed it.
     pub fn label(&self, session: Session, mut response: Response) -> Response {
         if self.is_repeat {

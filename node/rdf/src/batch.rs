@@ -5,13 +5,14 @@
 
 mod fill;
 
-use super::read::{Chunk, Quad, Quads, ReadError};
+use super::read::{Chunk, Quad, Quads, ReadError, Source};
 use beam_wire::command::Builder;
 use beam_wire::env::Env;
 use fill::{Filled, Outcome, Shapes};
 use futures::stream::{self, Stream, StreamExt};
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 /// The most chunks that are parsed at a time. The thread that cuts them keeps no more busy.
@@ -128,12 +129,11 @@ impl Batches {
     pub fn in_parallel(self, env: &Env) -> impl Stream<Item = Result<Batch, BatchError>> + Send + use<> {
         let Batches { mut quads, facts_max, tally } = self;
         quads.use_cores(env);
-        let (env, source, shapes) = (env.clone(), quads.source.clone(), tally.wanted_shapes());
+        let (env, shapes) = (env.clone(), tally.wanted_shapes());
         let together = (env.cores() + 1).min(CHUNKS_MAX);
 
-        let fill = move |(env, chunk): (Env, Chunk)| {
-            let source = source.clone();
-            async move { env.blocking(move || fill::batches(chunk, &source, shapes)).await }
+        let fill = move |(env, (chunk, source)): (Env, (Chunk, Arc<Source>))| async move {
+            env.blocking(move || fill::batches(chunk, &source, shapes)).await
         };
         let outcomes = chunks(env, quads, facts_max).map(fill).buffered(together).boxed();
         stream::unfold((outcomes, tally), |(mut outcomes, mut tally)| async move {
@@ -153,14 +153,14 @@ impl Batches {
             if let Some(batch) = self.tally.next() {
                 return Some(batch);
             }
-            let chunk = self.quads.chunk(facts_max)?;
-            self.tally.waiting.extend(fill::batches(chunk, &self.quads.source, self.tally.wanted_shapes()));
+            let (chunk, source) = self.quads.chunk(facts_max)?;
+            self.tally.waiting.extend(fill::batches(chunk, &source, self.tally.wanted_shapes()));
         }
         None
     }
 }
 
-fn chunks(env: Env, quads: Quads, facts_max: usize) -> impl Stream<Item = (Env, Chunk)> {
+fn chunks(env: Env, quads: Quads, facts_max: usize) -> impl Stream<Item = (Env, (Chunk, Arc<Source>))> {
     stream::unfold((env, quads), move |(env, mut quads)| async move {
         let (chunk, quads) = env.blocking(move || (quads.chunk(facts_max), quads)).await;
         Some(((env.clone(), chunk?), (env, quads)))

@@ -40,7 +40,8 @@ impl Format {
         Some(match name.to_ascii_lowercase().as_str() {
             "nt" | "ntriples" => Format::NTriples,
             "nq" | "nquads" => Format::NQuads,
-            "ttl" | "turtle" => Format::Turtle,
+            // Most files that are called N3 use nothing beyond Turtle.
+            "ttl" | "turtle" | "n3" => Format::Turtle,
             "trig" => Format::TriG,
             "rdf" | "xml" | "rdfxml" | "owl" => Format::RdfXml,
             "jsonld" | "json-ld" => Format::JsonLd,
@@ -110,7 +111,7 @@ mod tests {
         let of = |path: &str| Format::of_path(Path::new(path));
         assert_eq!(of("dir/a.nt"), Some(Format::NTriples));
         assert_eq!(of("a.b.nq.gz"), Some(Format::NQuads));
-        assert_eq!(of("a.TTL"), Some(Format::Turtle));
+        assert_eq!([of("a.TTL"), of("a.n3")], [Some(Format::Turtle); 2]);
         assert_eq!(of("a.trig.zst"), Some(Format::TriG));
         assert_eq!(of("a.owl.BZ2"), Some(Format::RdfXml));
         assert_eq!(of("a.jsonld.xz"), Some(Format::JsonLd));

@@ -3,6 +3,7 @@
 use crate::write::text;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::history::{History, Reverted, TransactionRecord};
+use beam_wire::message::loads::{HistoryRow, HistoryRows, LoadRecord};
 use beam_wire::term::TermError;
 use beam_wire::{Term, Version};
 use serde_json::{Value, json};
@@ -18,21 +19,40 @@ pub fn parse_node(text: &str) -> Result<Term, String> {
     Ok(term)
 }
 
-/// A list of transactions.
-pub fn transactions(history: &History) -> Value {
-    let transaction = |TransactionRecord { version, time, writer, inserted, deleted }: &TransactionRecord| {
-        json!({
-            "version": version.to_string(),
-            "time": time.map(|time| time.to_string()),
-            "client": writer.as_ref().map(|writer| &writer.client),
-            "user": writer.as_ref().map(|writer| &writer.user),
-            "inserted": inserted,
-            "deleted": deleted,
-        })
+/// A part of the history in two ways: as single transactions, and with one row for each load.
+pub fn list(history: &History, rows: &HistoryRows) -> Value {
+    let row = |HistoryRow { record, load: of }: &HistoryRow| {
+        let mut document = transaction(record);
+        document["load"] = of.as_ref().map(load).into();
+        document
     };
     json!({
-        "transactions": Vec::from_iter(history.transactions.iter().map(transaction)),
+        "transactions": Value::from_iter(history.transactions.iter().map(transaction)),
         "more_until": history.more_until.map(|version| version.to_string()),
+        "rows": Value::from_iter(rows.rows.iter().map(row)),
+        "next_page": rows.next.as_ref().map(ToString::to_string),
+    })
+}
+
+fn transaction(TransactionRecord { version, time, writer, inserted, deleted }: &TransactionRecord) -> Value {
+    json!({
+        "version": version.to_string(),
+        "time": time.map(|time| time.to_string()),
+        "client": writer.as_ref().map(|writer| &writer.client),
+        "user": writer.as_ref().map(|writer| &writer.user),
+        "inserted": inserted,
+        "deleted": deleted,
+    })
+}
+
+fn load(LoadRecord { id, first, transactions, files, file_count, is_exact }: &LoadRecord) -> Value {
+    json!({
+        "id": id.to_string(),
+        "first_version": first.to_string(),
+        "transactions": transactions,
+        "files": files,
+        "file_count": file_count,
+        "exact": is_exact,
     })
 }
 

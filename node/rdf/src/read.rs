@@ -1,6 +1,8 @@
 //! Reads facts from files as a stream, whatever program has saved them.
 //!
-//! A file is decompressed (`read/compression.rs`), decoded (`encoding.rs`) and parsed in parts: lines (`lines.rs`), statements
+//! A file is one document, or an archive of several (`read/documents.rs`, `archive.rs`). A document is decompressed (`compression.rs`),
+//! recognised (`content.rs`), decoded (`encoding.rs`) and parsed in parts:
+//! lines (`lines.rs`), statements
 //! (`turtle.rs`), descriptions (`xml.rs`) or nodes (`jsonld.rs`). So an invalid part costs only itself, and memory is bounded by the
 //! largest part; `budget.rs` bounds what a part expands to. Then blank nodes get new labels (`labels.rs`).
 
@@ -10,26 +12,26 @@ pub use allowance::Allowance;
 use beam_wire::command::Builder;
 use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::term::{Term, TermError};
-use budget::Budget;
+use documents::{Document, Documents, Input, Origin};
 pub use encoding::Encoding;
 pub use labels::FileNumber;
 use labels::Labels;
 use lines::{Lines, SomeLines};
-use oxiri::Iri;
-use oxrdfio::RdfFormat;
-pub use progress::Progress;
+pub use progress::{OtherMembers, Progress};
 pub(crate) use source::Source;
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, BufReader, Read};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use text::Place;
-use url::Url;
 
 mod allowance;
+mod archive;
 mod budget;
 mod compression;
+mod content;
+mod documents;
 mod encoding;
 mod jsonld;
 mod labels;
@@ -98,14 +100,18 @@ fn position(line: Option<u64>, column: Option<u64>) -> String {
 /// How to read a file. The default recognises all that the file shows.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// The format, if the file's name doesn't show it.
+    /// The format, whatever the file's name and content are. The members of an archive have their own.
     pub format: Option<Format>,
+    /// The format that a media type suggests. It takes the place of the file's name, so the content may overrule it.
+    pub expected: Option<Format>,
     /// The encoding, if it is not UTF-8 and the file doesn't show it.
     pub encoding: Option<Encoding>,
     /// What relative IRIs are relative to. By default, that is the file's own URL.
     pub base: Option<String>,
     /// The graph of triples without one.
     pub graph: Option<Term>,
+    /// That graph is not for N-Quads and TriG, whose triples stay in the default graph.
+    pub keeps_default_graph: bool,
     /// Blank nodes keep their labels, and so name the nodes that the database has exported under these labels.
     pub keeps_labels: bool,
     /// Files that stand for JSON-LD contexts, by the URL of the context.
@@ -117,13 +123,20 @@ pub struct Options {
 }
 
 /// The facts of one file, in its order, and the errors in between. After an error without [`ReadError::skipped`] it ends.
+///
+/// The members of an archive follow one another in the order of their names. Each has its own blank nodes.
 pub struct Quads {
-    pub(crate) source: Arc<Source>,
+    file: String,
+    /// That of the document which is being read.
+    source: Arc<Source>,
     parser: Option<Box<dyn Parser>>,
     /// What the parser found last.
     found: std::vec::IntoIter<Found>,
     /// Terms that begin with this were relative in the file, if the caller gave no base.
     directory: Option<String>,
+    documents: Documents,
+    /// Set if parsers may use all cores.
+    env: Option<Env>,
     size: Option<u64>,
     progress: Progress,
 }
@@ -150,58 +163,64 @@ pub fn open(path: &Path, format: Option<Format>, load: u64) -> Result<Quads, Rea
 /// # Errors
 /// If the first bytes cannot be read.
 pub fn read(input: impl Read + Send + 'static, file: &str, format: Format, load: u64) -> Result<Quads, ReadError> {
-    Options::default().read(input, file, format, Origin::Stream, Labels::new(load.into()))
+    let options = Options { format: Some(format), ..Options::default() };
+    options.read(Input::Stream(Box::new(input)), file, Origin::Stream, Labels::new(load.into()))
 }
 
 impl Options {
-    /// Opens a file, or stdin for `-`. Compressed files and encodings are recognised by their first bytes. `load` distinguishes the blank nodes
-    /// of this file from all others. Without it, the file's content does, and the graph: it must be a regular file.
+    /// Opens a file, or stdin for `-`. Archives, compressions, encodings and formats are recognised by their first bytes. `load`
+    /// distinguishes the blank nodes of this file from all others. Without it, the file's content does, and the graph: it must be a
+    /// regular file.
     ///
     /// # Errors
-    /// If the file doesn't exist, or its format is unknown.
+    /// If the file doesn't exist, or is no RDF.
     pub fn open(&self, path: &Path, load: Option<u64>) -> Result<Quads, ReadError> {
-        let format = self.format_of(path)?;
         let error = |error: io::Error| failure(&name(path), error.to_string());
-        let labels = || match load {
+        let labels = match load {
             Some(load) => Labels::new(load.into()),
             None => Labels::of_content(self.file_of(path).to_owned(), format!("{:?}", self.graph)),
         };
         if is_stdin(path) {
-            return self.read(io::stdin(), &name(path), format, Origin::Stream, labels());
+            return self.clone().read(Input::Stream(Box::new(io::stdin())), &name(path), Origin::Stream, labels);
         }
-        let input = File::open(self.file_of(path)).map_err(error)?;
-        let metadata = input.metadata().map_err(error)?;
+        let file = File::open(self.file_of(path)).map_err(error)?;
+        let metadata = file.metadata().map_err(error)?;
         if metadata.is_dir() {
             return Err(failure(&name(path), "is a directory".into()));
         }
+
+        let input = if metadata.is_file() { Input::File(file) } else { Input::Stream(Box::new(file)) };
         let mut quads = match self.downloads.get(path) {
             Some((_, said)) => {
                 let options = Options {
+                    expected: said.expected,
                     encoding: self.encoding.or(said.encoding),
                     base: self.base.clone().or(said.base.clone()),
                     ..self.clone()
                 };
-                options.read(input, &name(path), format, Origin::Stream, labels())?
+                options.read(input, &name(path), Origin::Stream, labels)?
             }
-            None => self.read(input, &name(path), format, Origin::File(absolute(path).map_err(error)?), labels())?,
+            None => self.clone().read(input, &name(path), Origin::File(absolute(path).map_err(error)?), labels)?,
         };
         quads.size = metadata.is_file().then_some(metadata.len());
         Ok(quads)
     }
 
-    /// Reads the body of an HTTP request; `name` is for messages. No file is read for it.
+    /// Reads the body of an HTTP request; `name` is for messages. No file is read for it. Without a format, its name and its
+    /// content decide.
     ///
     /// # Errors
-    /// If the first bytes cannot be read.
+    /// If the first bytes cannot be read, or are no RDF.
     pub fn read_body(
         &self,
         input: impl Read + Send + 'static,
         name: &str,
-        format: Format,
+        format: impl Into<Option<Format>>,
         load: u64,
         allowance: Allowance,
     ) -> Result<Quads, ReadError> {
-        self.read(input, name, format, Origin::Body(allowance), Labels::new(load.into()))
+        let options = Options { format: format.into(), ..self.clone() };
+        options.read(Input::Stream(Box::new(input)), name, Origin::Body(allowance), Labels::new(load.into()))
     }
 
     /// The file that has the content of a path or of a downloaded URL.
@@ -209,92 +228,33 @@ impl Options {
         self.downloads.get(path).map_or(path, |(file, _)| file)
     }
 
-    /// The format of a file, by the options or its name.
-    ///
-    /// # Errors
-    /// If neither shows it.
-    pub fn format_of(&self, path: &Path) -> Result<Format, ReadError> {
-        self.format
-            .or_else(|| self.downloads.get(path).map_or_else(|| Format::of_path(path), |(_, said)| said.format))
-            .ok_or_else(|| {
-                let names = Format::NAMES.join(", ");
-                let unknown = match is_stdin(path) {
-                    true => "the format of standard input is unknown",
-                    false => "the format can't be recognised by the file's name",
-                };
-                failure(&name(path), format!("{unknown}: add --format ({names})"))
-            })
-    }
-
-    fn read(
-        &self,
-        input: impl Read + Send + 'static,
-        file: &str,
-        format: Format,
-        origin: Origin,
-        labels: Labels,
-    ) -> Result<Quads, ReadError> {
-        if self.keeps_labels && format == Format::RdfXml {
-            let message = "RDF/XML changes the labels of blank nodes: export another format for --keep-labels";
-            return Err(failure(file, message.into()));
-        }
-        let labels = if self.keeps_labels { labels.keeping() } else { labels };
+    fn read(self, input: Input, file: &str, origin: Origin, labels: Labels) -> Result<Quads, ReadError> {
+        let labels = Arc::new(if self.keeps_labels { labels.keeping() } else { labels });
         let progress = Progress::default();
-        let (path, allowance) = match origin {
-            Origin::File(path) => (Some(path), Allowance::of_file()),
-            Origin::Stream => (None, Allowance::of_file()),
-            Origin::Body(allowance) => (None, allowance),
-        };
-        let is_body = allowance.memory_bytes().is_some();
-        let encoding_example =
-            if is_body { "with `; charset=windows-1252` in Content-Type" } else { "--encoding windows-1252" };
-        let text = compression::decompressed(progress.count(input), &allowance)
-            .map(|text| BufReader::new(allowance.until_cancelled(allowance.limit(text))))
-            .and_then(|text| encoding::decoded(text, self.encoding, format == Format::RdfXml))
-            .map_err(|error| failure(file, error.to_string()))?;
-        let parse_base =
-            |base| Iri::parse(base).map_err(|error| failure(file, format!("the base IRI is invalid: {error}")));
-        self.base.clone().map(parse_base).transpose()?;
-        let directory = path.as_deref().and_then(Path::parent);
-        let url = |path: &Path| Url::from_file_path(path).ok().map(String::from);
-        let base = self.base.clone().or_else(|| path.as_deref().and_then(url));
-        let may_be_relative = !matches!(format, Format::NTriples | Format::NQuads);
-        let lacks_base = base.is_none() && may_be_relative;
-        let budget = Budget::new(allowance, self.sizes.clone());
-        let parser: Box<dyn Parser> = match format {
-            Format::NTriples => Box::new(Lines::new(RdfFormat::NTriples, text, self.sizes.clone())),
-            Format::NQuads => Box::new(Lines::new(RdfFormat::NQuads, text, self.sizes.clone())),
-            Format::Turtle => Box::new(turtle::Turtle::new(false, base, text, budget, progress.clone())),
-            Format::TriG => Box::new(turtle::Turtle::new(true, base, text, budget, progress.clone())),
-            Format::RdfXml => Box::new(xml::Xml::new(base, text, budget, progress.clone())),
-            Format::JsonLd => {
-                let base = base.map(parse_base).transpose()?;
-                let sources = jsonld::Sources {
-                    directory: directory.map(Path::to_owned),
-                    copies: self.contexts.clone(),
-                    is_body,
-                    sizes: self.sizes.clone(),
-                };
-                Box::new(jsonld::JsonLd::new(base, sources, text, budget, progress.clone()))
-            }
-        };
-        let (graph, sizes) = (self.graph.clone(), self.sizes.clone());
+        let (documents, first) = Documents::open(self, input, file, origin, labels, progress.clone())?;
+        let Document { source, parser, directory } = first;
         Ok(Quads {
-            source: Arc::new(Source { file: file.into(), graph, lacks_base, encoding_example, labels, sizes }),
+            file: file.into(),
+            source,
             parser: Some(parser),
             found: Vec::new().into_iter(),
-            directory: directory.filter(|_| self.base.is_none() && may_be_relative).and_then(url),
+            directory,
+            documents,
+            env: None,
             size: None,
             progress,
         })
     }
 }
 
-/// Where a text comes from.
-enum Origin {
-    File(PathBuf),
-    Stream,
-    Body(Allowance),
+/// Whether a file is RDF by its content, or an archive with RDF. That holds for a damaged archive, too, so that its load says
+/// what is wrong.
+pub fn may_be_rdf(path: &Path) -> bool {
+    let Ok(file) = File::open(path) else { return true };
+    let (labels, progress) = (Arc::new(Labels::new(0.into())), Progress::default());
+    // Under a name without an extension, only the content counts.
+    let opened = Documents::open(Options::default(), Input::File(file), "", Origin::Stream, labels, progress.clone());
+    opened.is_ok() || !progress.is_no_rdf()
 }
 
 /// The path without links and `..` in its directory, so that IRIs relative to it are always the same.
@@ -411,7 +371,7 @@ impl Quads {
 
     /// The file's name, for messages.
     pub fn file(&self) -> &str {
-        &self.source.file
+        &self.file
     }
 
     /// The number in the labels of the file's blank nodes.
@@ -426,15 +386,31 @@ impl Quads {
 
     /// Lets the parser use all cores.
     pub(crate) fn use_cores(&mut self, env: &Env) {
+        self.env = Some(env.clone());
         if let Some(parser) = &mut self.parser {
             parser.use_cores(env);
         }
     }
 
-    /// The next piece of the file, with up to so many facts; none at its end.
-    pub(crate) fn chunk(&mut self, facts_max: usize) -> Option<Chunk> {
-        if let Some(lines) = self.parser.as_mut()?.as_lines().filter(|_| self.found.len() == 0) {
-            return lines.cut(facts_max).map(Chunk::Lines);
+    /// Begins the next member of an archive, if there is one.
+    fn advance(&mut self) -> Result<(), ReadError> {
+        self.parser = None;
+        if let Some(Document { source, mut parser, directory }) = self.documents.next()? {
+            self.env.iter().for_each(|env| parser.use_cores(env));
+            (self.source, self.parser, self.directory) = (source, Some(parser), directory);
+        }
+        Ok(())
+    }
+
+    /// The next piece of the file, with up to so many facts, and the document in which it ends; none at the end of the file.
+    pub(crate) fn chunk(&mut self, facts_max: usize) -> Option<(Chunk, Arc<Source>)> {
+        while let Some(lines) = self.parser.as_mut()?.as_lines().filter(|_| self.found.len() == 0) {
+            if let Some(lines) = lines.cut(facts_max) {
+                return Some((Chunk::Lines(lines), self.source.clone()));
+            }
+            if let Err(error) = self.advance() {
+                return Some((Chunk::Parsed(vec![Err(error)]), self.source.clone()));
+            }
         }
         let (mut found, mut bytes) = (Vec::new(), 0);
         while found.len() < facts_max
@@ -447,7 +423,7 @@ impl Quads {
             };
             found.push(next);
         }
-        (!found.is_empty()).then_some(Chunk::Parsed(found))
+        (!found.is_empty()).then(|| (Chunk::Parsed(found), self.source.clone()))
     }
 
     fn finish(&mut self, quad: Quad) -> Result<Quad, ReadError> {
@@ -476,10 +452,10 @@ impl Iterator for Quads {
                         self.found = found.into_iter();
                         continue;
                     }
-                    Ok(None) => {
-                        self.parser = None;
-                        return None;
-                    }
+                    Ok(None) => match self.advance() {
+                        Ok(()) => continue,
+                        Err(error) => Err(error),
+                    },
                     Err(invalid) => Err(self.source.error(invalid)),
                 },
             };

@@ -3,6 +3,7 @@
 use super::iri::{GraphUse, IriOption};
 use anyhow::{Context, Result, bail};
 use beam_client::{Client, DEFAULT_GRAPH, FactChange, LogIndex, Position, Subset, Term, UNION_GRAPH, Version, When};
+use beam_client::{LoadId, LoadSpan};
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::readable::readable;
 use std::str::FromStr;
@@ -11,34 +12,50 @@ use std::time::Duration;
 /// Views may read all their facts, and a revert may write them: Ctrl-C ends the wait.
 pub const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-/// One transaction, or all from one to another.
+/// The transactions that a command is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Transactions {
-    first: When,
-    last: When,
+pub enum Transactions {
+    /// One, or all from one to another.
+    Range { first: When, last: When },
+    /// Those of a load, without others between them.
+    Load(LoadId),
 }
 
 impl FromStr for Transactions {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Transactions, String> {
+        if text.starts_with("load") {
+            return text.parse().map(Transactions::Load);
+        }
         let (first, last) = text.split_once("..").unwrap_or((text, text));
         match (first.parse(), last.parse()) {
             (Ok(first @ When::Index(..)), Ok(last @ (When::Index(..) | When::Latest))) => {
-                Ok(Transactions { first, last })
+                Ok(Transactions::Range { first, last })
             }
-            _ => Err(
-                "expected a version that `beam history` lists, such as 1.4711 or 4711, or a range such as 4711..4720"
-                    .into(),
-            ),
+            _ => Err("expected a version or a load that `beam history` lists, such as 1.4711, 4711 or load-4711-9f3a61c2, or a \
+                      range such as 4711..4720"
+                .into()),
         }
     }
 }
 
 impl Transactions {
+    pub fn load(self) -> Option<LoadId> {
+        if let Transactions::Load(id) = self { Some(id) } else { None }
+    }
+
     /// The version before the first one, and that of the last.
     pub async fn versions(self, client: &Client) -> Result<(Version, Version)> {
-        let (first, last) = (client.named_version(self.first).await?, client.named_version(self.last).await?);
+        let (first, last) = match self {
+            Transactions::Range { first, last } => {
+                (client.named_version(first).await?, client.named_version(last).await?)
+            }
+            Transactions::Load(id) => {
+                let LoadSpan { after, until } = client.find_load(id).await?;
+                return Ok((after, until));
+            }
+        };
         if first > last {
             bail!("version {first} is later than version {last}: name the earlier one first");
         }
@@ -94,10 +111,10 @@ mod tests {
     #[test]
     fn a_range_has_two_versions_and_no_time() {
         let (bare, full) = (When::Index(None, LogIndex(7)), When::Index(Some(Epoch(1)), LogIndex(9)));
-        assert_eq!("7".parse(), Ok(Transactions { first: bare, last: bare }));
-        assert_eq!("7..1.9".parse(), Ok(Transactions { first: bare, last: full }));
-        assert_eq!("1.9..latest".parse(), Ok(Transactions { first: full, last: When::Latest }));
-        for wrong in ["", "7..", "..7", "latest", "-10m", "7...9", "2026-12-26T14:05Z"] {
+        assert_eq!("7".parse(), Ok(Transactions::Range { first: bare, last: bare }));
+        assert_eq!("7..1.9".parse(), Ok(Transactions::Range { first: bare, last: full }));
+        assert_eq!("1.9..latest".parse(), Ok(Transactions::Range { first: full, last: When::Latest }));
+        for wrong in ["", "7..", "..7", "latest", "-10m", "7...9", "load-7", "2026-12-26T14:05Z"] {
             assert!(wrong.parse::<Transactions>().is_err(), "{wrong}");
         }
     }

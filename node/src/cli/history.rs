@@ -6,7 +6,8 @@ use super::plural::count;
 use super::sparql::known_prefixes;
 use super::{Output, runtime};
 use anyhow::Result;
-use beam_client::{Client, History, Position, Subset, TransactionRecord, Version, When};
+use beam_client::{Client, History, HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord};
+use beam_client::{Position, Subset, TransactionRecord, Version, When};
 use beam_rdf::history as documents;
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::message::history::HISTORY_MAX;
@@ -19,12 +20,12 @@ use std::io::{BufWriter, Write};
     after_help = "WHEN is a version (4711 or 1.4711), a time (2026-12-26T14:05Z), a duration before now (-10m), or latest."
 )]
 pub struct Args {
-    /// Show the changes of one transaction, or of all from FIRST to LAST
-    #[arg(value_name = "VERSION | FIRST..LAST", conflicts_with_all = ["diff", "since", "until", "limit"])]
+    /// Show the changes of one transaction or load, or of all from FIRST to LAST
+    #[arg(value_name = "VERSION | LOAD | FIRST..LAST", conflicts_with_all = ["diff", "since", "until", "limit", "page", "each"])]
     transactions: Option<Transactions>,
     /// Show the difference of two versions
     #[arg(long, num_args = 2, value_names = ["WHEN", "WHEN"], allow_hyphen_values = true, action = clap::ArgAction::Set)]
-    #[arg(conflicts_with_all = ["since", "until", "limit"])]
+    #[arg(conflicts_with_all = ["since", "until", "limit", "page", "each"])]
     diff: Vec<When>,
     /// List the transactions after this version or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true)]
@@ -32,9 +33,15 @@ pub struct Args {
     /// List the transactions up to this version or time
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, default_value = "latest")]
     until: When,
-    /// List so many of the newest transactions
+    /// List so many of the newest rows
     #[arg(long, short = 'n', value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
+    /// Go on where an earlier list has ended; that list prints the value
+    #[arg(long, value_name = "PAGE", conflicts_with = "until")]
+    page: Option<HistoryPage>,
+    /// List each transaction of a load by itself
+    #[arg(long = "transactions")]
+    each: bool,
     #[command(flatten)]
     facts: Facts,
     /// Output format
@@ -51,75 +58,132 @@ pub fn run(args: Args) -> Result<()> {
             (Some(transactions), _) => transactions.versions(client).await?,
             (None, &[after, until]) => (client.named_version(after).await?, client.named_version(until).await?),
             (None, _) => {
-                let subset = args.facts.subset(client, &prefixes, &[client.position_of(args.until).await?]).await?;
-                return print_list(&list(client, &args, &subset).await?, args.output);
+                return list(client, &args, &prefixes).await;
             }
         };
         let subset = args.facts.subset(client, &prefixes, &[after, until].map(Position::Exact)).await?;
-        print_difference(&client.within(TIMEOUT), after, until, &subset, &prefixes, args.output).await
+        let load = args.transactions.and_then(Transactions::load);
+        print_difference(&client.within(TIMEOUT), load, after, until, &subset, &prefixes, args.output).await
     }))
 }
 
-/// The transactions, page by page.
-async fn list(client: &Client, args: &Args, subset: &Subset) -> Result<History> {
+/// The files that a row of the table names.
+const NAMED_FILES_MAX: usize = 3;
+
+async fn list(client: &Client, args: &Args, prefixes: &Prefixes) -> Result<()> {
+    let first = match &args.page {
+        Some(page) => page.clone(),
+        None => HistoryPage { until: client.named_version(args.until).await?, listed: Vec::new() },
+    };
     let after = match args.since {
         Some(since) => client.beginning_of(since).await?,
         None => None,
     };
-    let (mut until, mut transactions) = (client.position_of(args.until).await?, Vec::new());
-    loop {
-        let left = args.limit - transactions.len() as u32;
-        let page = client.history(after, until, subset, left.min(HISTORY_MAX)).await?;
-        transactions.extend(page.transactions);
-        match page.more_until {
-            Some(version) if left > HISTORY_MAX => until = Position::Exact(version),
-            more_until => return Ok(History { transactions, more_until }),
+    let subset = args.facts.subset(client, prefixes, &[Position::Exact(first.until)]).await?;
+    let listing = Listing { client, after, subset, limit: args.limit };
+
+    if args.output == Output::Json {
+        let mut document = documents::list(&listing.transactions(first.until).await?, &listing.rows(first).await?);
+        document["version"] = 1.into();
+        return Ok(writeln!(std::io::stdout().lock(), "{document:#}")?);
+    }
+    if args.each {
+        let History { transactions, more_until } = listing.transactions(first.until).await?;
+        let rows = Vec::from_iter(transactions.into_iter().map(|record| HistoryRow { record, load: None }));
+        return print_table(&rows, more_until.map(|until| HistoryPage { until, listed: Vec::new() }));
+    }
+    let HistoryRows { rows, next } = listing.rows(first).await?;
+    print_table(&rows, next)
+}
+
+/// Reads the history page by page.
+struct Listing<'a> {
+    client: &'a Client,
+    after: Option<Version>,
+    subset: Subset,
+    limit: u32,
+}
+
+impl Listing<'_> {
+    async fn transactions(&self, mut until: Version) -> Result<History> {
+        let mut transactions = Vec::new();
+        loop {
+            let left = self.limit - transactions.len() as u32;
+            let page =
+                self.client.history(self.after, Position::Exact(until), &self.subset, left.min(HISTORY_MAX)).await?;
+            transactions.extend(page.transactions);
+            match page.more_until {
+                Some(version) if left > HISTORY_MAX => until = version,
+                more_until => return Ok(History { transactions, more_until }),
+            }
+        }
+    }
+
+    async fn rows(&self, mut page: HistoryPage) -> Result<HistoryRows> {
+        let mut rows = Vec::new();
+        loop {
+            let (until, limit) = (Position::Exact(page.until), HISTORY_MAX.min(self.limit - rows.len() as u32));
+            let found = self.client.history_rows(self.after, until, &page.listed, &self.subset, limit).await?;
+            rows.extend(found.rows);
+            match found.next {
+                Some(next) if rows.len() < self.limit as usize => page = next,
+                next => return Ok(HistoryRows { rows, next }),
+            }
         }
     }
 }
 
-fn print_list(history: &History, output: Output) -> Result<()> {
-    let mut out = std::io::stdout().lock();
-    if output == Output::Json {
-        let mut document = documents::transactions(history);
-        document["version"] = 1.into();
-        return Ok(writeln!(out, "{document:#}")?);
-    }
-    if history.transactions.is_empty() {
+fn print_table(rows: &[HistoryRow], next: Option<HistoryPage>) -> Result<()> {
+    if rows.is_empty() {
         eprintln!("the history has no transaction that changed such facts; `beam status` says how far back it goes");
         return Ok(());
     }
+    let has_loads = rows.iter().any(|row| row.load.is_some());
+    let header = ["VERSION", "TIME", "WRITER", "INSERTED", "DELETED"].into_iter().chain(has_loads.then_some("FILES"));
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(["VERSION", "TIME", "WRITER", "INSERTED", "DELETED"]);
-    for TransactionRecord { version, time, writer, inserted, deleted } in &history.transactions {
-        let time = time.map_or("-".to_owned(), |time| time.to_string());
-        let writer = writer.as_ref().map_or("-".to_owned(), ToString::to_string);
-        table.add_row([
-            version.to_string(),
-            time,
-            writer,
-            HumanCount(*inserted).to_string(),
+    table.load_style(presets::NOTHING).set_header(header);
+    for HistoryRow { record: TransactionRecord { version, time, writer, inserted, deleted }, load } in rows {
+        let bound = if load.as_ref().is_some_and(|load| !load.is_exact) { "≤ " } else { "" };
+        let cells = [
+            load.as_ref().map_or_else(|| version.to_string(), |load| load.id.to_string()),
+            time.map_or("-".to_owned(), |time| time.to_string()),
+            writer.as_ref().map_or("-".to_owned(), ToString::to_string),
+            format!("{bound}{}", HumanCount(*inserted)),
             HumanCount(*deleted).to_string(),
-        ]);
+        ];
+        table.add_row(cells.into_iter().chain(load.as_ref().map(files)));
     }
-    table.column_iter_mut().skip(3).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
-    writeln!(out, "{table}")?;
-    if let Some(version) = history.more_until {
-        eprintln!("there are older transactions: raise --limit, or continue with --until {version}");
+    table.column_iter_mut().skip(3).take(2).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    writeln!(std::io::stdout().lock(), "{}", table.trim_fmt())?;
+    match next {
+        Some(HistoryPage { until, listed }) if listed.is_empty() => {
+            eprintln!("there are older transactions: raise --limit, or continue with --until {until}");
+        }
+        Some(page) => eprintln!("there are older transactions: raise --limit, or continue with --page {page}"),
+        None => {}
     }
     Ok(())
+}
+
+fn files(load: &LoadRecord) -> String {
+    let named = &load.files[..load.files.len().min(NAMED_FILES_MAX)];
+    match load.file_count.saturating_sub(named.len() as u64) {
+        0 => named.join(", "),
+        more => format!("{} and {} more", named.join(", "), HumanCount(more)),
+    }
 }
 
 /// Prints each change as it arrives.
 async fn print_difference(
     client: &Client,
+    load: Option<LoadId>,
     after: Version,
     until: Version,
     subset: &Subset,
     prefixes: &Prefixes,
     output: Output,
 ) -> Result<()> {
-    let mut difference = client.difference(after, until, subset).await?;
+    let mut difference = client.difference_of(load, after, until, subset).await?;
     let mut out = BufWriter::new(std::io::stdout().lock());
     if output == Output::Json {
         write!(out, r#"{{"version":1,"after":"{after}","until":"{until}","changes":["#)?;
@@ -137,6 +201,7 @@ async fn print_difference(
         writeln!(out, "\n]}}")?;
     }
     out.flush()?;
-    eprintln!("from version {after} to {until}: {} inserted, {} deleted", count(inserted, "fact"), HumanCount(deleted));
+    let scope = load.map_or_else(|| format!("from version {after} to {until}"), |load| load.to_string());
+    eprintln!("{scope}: {} inserted, {} deleted", count(inserted, "fact"), HumanCount(deleted));
     Ok(())
 }

@@ -3,21 +3,24 @@
 mod download;
 mod found;
 mod journal;
+mod summary;
+pub mod through_gateway;
 mod whole;
 
 use super::connect::Connection;
 use super::iri::{GraphUse, IriOption, iri_of};
 use super::logging::note;
 use super::plural::count;
+use super::report::Report;
 use super::shapes;
 use super::signals::stop_signal;
-use super::{Exit, runtime};
+use super::{Exit, Output, runtime};
 use crate::load::files::{Files, find};
 use crate::load::skipped::Skipped;
 use crate::load::{Event, load_with};
 use anyhow::{Context, Result, anyhow, bail};
 use beam_client::{Builder, Client, ClientError, LOADS_IN_FLIGHT, LoadError, LoadOptions, LoadProgress};
-use beam_client::{DEFAULT_GRAPH, FACTS_PER_TRANSACTION};
+use beam_client::{DEFAULT_GRAPH, FACTS_PER_TRANSACTION, NamedLoad, Receipt};
 use beam_rdf::batch::{BatchError, Batches, batches};
 use beam_rdf::convert::check_iri;
 use beam_rdf::read::{Encoding, FileNumber, Format, Options, Progress, Quad};
@@ -28,19 +31,23 @@ use journal::Journal;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
+use summary::{Summary, name_in_history, name_skipped, say_how_to_undo};
 
 /// A load goes on after elections, restarts and short outages, so it waits longer than other commands.
 const PATIENCE_SECONDS: &str = "300";
+
+/// How long a load that has failed waits to delete its receipts.
+const END_AFTER_FAILURE: Duration = Duration::from_secs(2);
 
 const HOW_TO_SKIP: &str = "Correct it, or skip what is invalid with `beam load --skip-invalid`";
 
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |timeout| timeout.default_value(PATIENCE_SECONDS).help("How long to wait while the cluster can't commit")))]
 pub struct Args {
-    /// RDF files, directories of them, or URLs: .nt .nq .ttl .trig .rdf .jsonld, also .gz .zst .bz2 .xz; - reads stdin
+    /// RDF files, directories of them, or URLs: .nt .nq .ttl .n3 .trig .rdf .jsonld, also .zip .gz .zst .bz2 .xz; - reads stdin
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// The format, if the file name does not show it: nt, nq, ttl, trig, rdf or jsonld
+    /// The format, if neither the name nor the content shows it: nt, nq, ttl, trig, rdf or jsonld
     #[arg(long)]
     format: Option<String>,
     /// What relative IRIs are relative to; by default the URL of the file
@@ -80,6 +87,8 @@ pub struct Args {
     #[arg(long, default_value_t = LOADS_IN_FLIGHT, value_parser = at_least_one)]
     in_flight: usize,
     #[command(flatten)]
+    report: Report,
+    #[command(flatten)]
     pub connection: Connection,
 }
 
@@ -116,13 +125,14 @@ pub fn run(args: Args) -> Result<()> {
             downloads = download::all(client.env(), &args, &mut options) => downloads?,
         };
         let files = files(&args.files, &options)?;
-        let mut load = Load::new(&args, options, &files, &client);
+        let named = NamedLoad::new();
+        let mut load = Load::new(&args, options, &files, &client, &named);
         let done = tokio::select! { biased;
             signal = stop_signal() => signal.map(|()| None),
             done = load.all() => done.map(Some),
         };
-        load.name_skipped()?;
-        done?.ok_or_else(|| load.interrupted())?;
+        let done = done.and_then(|done| done.ok_or_else(|| load.interrupted()));
+        load.finish(done).await?;
         client.close().await;
         Ok(())
     });
@@ -133,11 +143,17 @@ pub fn run(args: Args) -> Result<()> {
 
 /// Does all that `beam load` does with a client that is open, but does not listen for signals. The future may be dropped.
 pub async fn run_with(args: &Args, client: &Client) -> Result<()> {
-    count_loaded(args, client).await.map(drop)
+    let mut options = options(args)?;
+    read_iris(args, client, &mut options).await?;
+    let _downloads = download::all(client.env(), args, &mut options).await?;
+    let (files, named) = (files(&args.files, &options)?, NamedLoad::new());
+    let mut load = Load::new(args, options, &files, client, &named);
+    let done = load.all().await;
+    load.finish(done).await
 }
 
-/// As [`run_with`], for files and directories without any option. Returns the number of facts, once queries see them.
-pub async fn load_files(client: &Client, connection: &Connection, paths: &[PathBuf]) -> Result<u64> {
+/// As [`run_with`], for some files of a load without any option. Returns once queries see the facts. [`end_load`] follows the last call.
+pub async fn load_files(client: &Client, connection: &Connection, paths: &[PathBuf], named: &NamedLoad) -> Result<()> {
     let mut connection = connection.clone();
     connection.timeout = PATIENCE_SECONDS.parse().expect("it is a number");
     let args = Args {
@@ -155,9 +171,19 @@ pub async fn load_files(client: &Client, connection: &Connection, paths: &[PathB
         batch: None,
         no_wait: false,
         in_flight: LOADS_IN_FLIGHT,
+        report: Report { output: Output::Table },
         connection,
     };
-    count_loaded(&args, client).await
+    let files = files(paths, &Options::default())?;
+    Load::new(&args, Options::default(), &files, client, named).all().await
+}
+
+/// Ends a load that has succeeded, and says how to undo it.
+pub async fn end_load(client: &Client, named: &NamedLoad) {
+    if let Err(error) = client.end_load(named).await {
+        note(format_args!("warning: the facts are loaded, but the receipts of the load were not deleted: {error}"));
+    }
+    say_how_to_undo(named.id());
 }
 
 /// Fails if [`load_files`] would not find the files, or not know their format.
@@ -165,22 +191,14 @@ pub fn check_files(paths: &[PathBuf]) -> Result<()> {
     files(paths, &Options::default()).map(drop)
 }
 
-async fn count_loaded(args: &Args, client: &Client) -> Result<u64> {
-    let mut options = options(args)?;
-    read_iris(args, client, &mut options).await?;
-    let _downloads = download::all(client.env(), args, &mut options).await?;
-    let files = files(&args.files, &options)?;
-    let mut load = Load::new(args, options, &files, client);
-    let done = load.all().await;
-    load.name_skipped()?;
-    done
-}
-
 fn files(paths: &[PathBuf], options: &Options) -> Result<Files> {
     let files = find(paths, options)?;
     if files.found.is_empty() && !paths.is_empty() {
         name_others(&files.others);
-        bail!("there is no RDF file: names end in {}", Format::NAMES.map(|name| format!(".{name}")).join(", "));
+        bail!(
+            "there is no RDF file: names end in {}, .n3 or .zip",
+            Format::NAMES.map(|name| format!(".{name}")).join(", ")
+        );
     }
     Ok(files)
 }
@@ -246,12 +264,16 @@ struct Load<'a> {
     options: Options,
     files: &'a [PathBuf],
     client: &'a Client,
+    named: &'a NamedLoad,
+    summary: Summary,
     skipped: Skipped,
     found: Found,
     journal: Journal,
     /// The shapes in the files so far. They are committed last, because a part of the data would not conform. Until then the journal
     /// stands still, so that a load that goes on after an interruption reads them again.
     shapes: Builder,
+    /// The last file that had shapes, by its name in the history.
+    file_of_shapes: String,
 }
 
 /// The facts are committed by now, so the load has not failed.
@@ -272,7 +294,7 @@ struct Open {
 }
 
 impl<'a> Load<'a> {
-    fn new(args: &'a Args, options: Options, files: &'a Files, client: &'a Client) -> Load<'a> {
+    fn new(args: &'a Args, options: Options, files: &'a Files, client: &'a Client, named: &'a NamedLoad) -> Load<'a> {
         name_others(&files.others);
         let skipped = Skipped::new(args.skipped.clone(), Path::new(""));
         let journal = Journal::new(&args.connection, &args.files, &files.found, &options, client.env().now());
@@ -281,35 +303,40 @@ impl<'a> Load<'a> {
             options,
             files: &files.found,
             client,
+            named,
+            summary: Summary::default(),
             skipped,
             found: Found::default(),
             journal,
             shapes: Builder::new(),
+            file_of_shapes: String::new(),
         }
     }
 
-    /// Returns the number of facts.
-    async fn all(&mut self) -> Result<u64> {
+    async fn all(&mut self) -> Result<()> {
         if whole::is_needed(self.args, &self.options, self.client).await {
-            return whole::run(self.args, self.client, &self.options, self.files, &self.skipped).await;
+            self.summary =
+                whole::run(self.args, self.client, self.named, &self.options, self.files, &self.skipped).await?;
+            return Ok(());
         }
         let env = self.client.env().clone();
         if !self.args.restart {
             self.journal.resume(self.client, self.files).await?;
         }
-        let (began, mut all) = (env.now(), 0);
+        self.journal.load().into_iter().for_each(|id| self.named.resume(id));
+        let began = env.now();
         for index in self.journal.files()..self.files.len() {
-            all += self.file(index).await?;
+            self.file(index).await?;
             match self.shapes.is_empty() {
                 true => self.journal.complete(&self.files[..=index]),
                 false => self.journal.restart_file(),
             }
         }
         if !self.shapes.is_empty() {
-            let written = self.client.write(std::mem::take(&mut self.shapes)).await;
-            written.context("the data is loaded, but not the shapes that came with it")?;
+            self.write_shapes().await.context("the data is loaded, but not the shapes that came with it")?;
             report_shapes(shapes::after_load(self.client, &[Term::Iri(beam_client::SHAPES_GRAPH.into())].into()).await);
         }
+        let all = self.summary.facts();
         let took = (env.now() - began).as_secs_f64();
         self.journal.end();
         if !self.args.no_wait {
@@ -322,16 +349,25 @@ impl<'a> Load<'a> {
             "loaded {} in {took:.1} s ({rate} facts/s); visible to queries after {applied:.1} s",
             count(all, "fact")
         );
-        Ok(all)
+        Ok(())
     }
 
-    /// Loads one file, or the rest of it. Returns the number of facts.
-    async fn file(&mut self, index: usize) -> Result<u64> {
+    async fn write_shapes(&mut self) -> Result<(), ClientError> {
+        let mut shapes = std::mem::take(&mut self.shapes);
+        if let Some(receipt) = self.client.load_receipt(self.named, &self.file_of_shapes, shapes.len() as u64).await? {
+            shapes.insert(receipt, Some(Receipt::graph()))?;
+        }
+        self.summary.version = Some(self.client.write(shapes).await?);
+        Ok(())
+    }
+
+    /// Loads one file, or the rest of it.
+    async fn file(&mut self, index: usize) -> Result<()> {
         let path = &self.files[index];
         let Open { name, batches, shapes, progress, number, bar } = self.open(path).await?;
         let (env, before) = (self.client.env().clone(), self.journal.facts());
         let (began, patience, mut waits) = (env.now(), self.args.connection.limit(), false);
-        let journal = &mut self.journal;
+        let (journal, named, file) = (&mut self.journal, self.named, name_in_history(&name));
         let report = |event: Event<'_>| match event {
             Event::Committed { loaded, reached } => {
                 if std::mem::take(&mut waits) {
@@ -340,6 +376,7 @@ impl<'a> Load<'a> {
                 bar.set_position(progress.bytes());
                 let rate = loaded.facts as f64 / (env.now() - began).as_secs_f64().max(0.001);
                 bar.set_message(format!("{}, {}/s", count(loaded.facts, "fact"), HumanCount(rate as u64)));
+                journal.set_load(named.id());
                 if let Some(mark) = reached.filter(|_| self.shapes.is_empty()) {
                     journal.reach(mark, loaded.version, number.get(), env.now());
                 }
@@ -352,10 +389,13 @@ impl<'a> Load<'a> {
             Event::Waiting(_) => {}
         };
         let options = LoadOptions::default().in_flight(self.args.in_flight).patience(patience);
-        let loaded = load_with(self.client, batches, options, report).await;
+        let loaded = load_with(self.client, Some((named, &file)), batches, options, report).await;
         bar.finish_and_clear();
         let mut facts = match loaded {
-            Ok(loaded) => loaded.facts,
+            Ok(loaded) => {
+                self.summary.version = loaded.version.or(self.summary.version);
+                loaded.facts
+            }
             Err(LoadError::Write { loaded, error }) if error.is_refusal() => {
                 self.journal.save();
                 let kept = count(loaded.facts, "fact");
@@ -367,6 +407,7 @@ impl<'a> Load<'a> {
         };
         for Quad { fact, graph } in shapes.try_iter() {
             self.shapes.insert(fact, graph)?;
+            self.file_of_shapes.clone_from(&file);
             facts += 1;
         }
         note(format_args!("{name}: {}, {}", count(facts, "fact"), HumanBytes(progress.bytes())));
@@ -374,7 +415,8 @@ impl<'a> Load<'a> {
             note(format_args!("warning: {name} has no facts"));
         }
         self.found.report(self.client, &name, &progress).await;
-        Ok(facts)
+        self.summary.files.push((name, facts));
+        Ok(())
     }
 
     /// Opens a file at the place where an interrupted load has stopped.
@@ -409,11 +451,18 @@ impl<'a> Load<'a> {
         Ok(Open { name, batches, shapes, progress, number, bar })
     }
 
-    fn name_skipped(&self) -> Result<()> {
-        if let Some((skipped, path)) = self.skipped.finish().context("the list of what was skipped is incomplete")? {
-            eprintln!("skipped {}, listed in {}", count(skipped, "invalid part"), path.display());
+    /// Reports what was committed, also after a failure.
+    async fn finish(&mut self, done: Result<()>) -> Result<()> {
+        name_skipped(&self.skipped)?;
+        if done.is_ok() {
+            end_load(self.client, self.named).await;
+            return self.summary.print(self.args.report, self.named.id(), &self.skipped);
         }
-        Ok(())
+        if let Err(error) = self.client.within(END_AFTER_FAILURE).end_load(self.named).await {
+            tracing::debug!("the receipts of the load stay until it goes on, or a gateway deletes them: {error}");
+        }
+        say_how_to_undo(self.journal.load());
+        done
     }
 
     fn interrupted(&mut self) -> anyhow::Error {

@@ -8,7 +8,7 @@ use super::plural::count;
 use super::sparql::known_prefixes;
 use super::{Output, runtime};
 use anyhow::{Result, anyhow};
-use beam_client::{Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, When};
+use beam_client::{Client, ClientError, LoadId, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, When};
 use beam_rdf::history as documents;
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::{CallError, Code};
@@ -21,8 +21,8 @@ use std::io::Write;
                         same graph."
 )]
 pub struct Args {
-    /// The transaction to undo, or all from FIRST to LAST, as `beam history` lists them
-    #[arg(value_name = "VERSION | FIRST..LAST", required_unless_present = "to")]
+    /// The transaction or the load to undo, or all from FIRST to LAST, as `beam history` lists them
+    #[arg(value_name = "VERSION | LOAD | FIRST..LAST", required_unless_present = "to")]
     transactions: Option<Transactions>,
     /// Undo everything after a version, a time (2026-12-26T14:05Z) or a duration before now (-10m)
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with = "transactions")]
@@ -30,7 +30,7 @@ pub struct Args {
     #[command(flatten)]
     facts: Facts,
     /// Show the plan and change nothing
-    #[arg(long, visible_alias = "dry-run", conflicts_with = "yes")]
+    #[arg(long, alias = "dry-run", conflicts_with = "yes")]
     plan: bool,
     /// Do not ask for confirmation
     #[arg(long)]
@@ -52,16 +52,17 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(args.connection.with_client(async |client| {
         let prefixes = known_prefixes(client, Position::Recent).await?;
         let revert = revert_of(&args, client, &prefixes).await?;
-        let mut report = Report { revert, not_undone: Some(Vec::new()), prefixes, output: args.output };
+        let load = args.transactions.and_then(Transactions::load);
+        let mut report = Report { load, revert, not_undone: Some(Vec::new()), prefixes, output: args.output };
         let client = client.within(TIMEOUT);
         if !args.yes {
-            let plan = client.plan_revert(&report.revert).await.map_err(|error| match error {
+            let plan = client.plan_revert_of(load, &report.revert).await.map_err(|error| match error {
                 ClientError::Violation(_) => anyhow!(error).context("the revert would be refused"),
                 other => other.into(),
             })?;
             let is_empty = plan.inserted + plan.deleted == 0;
             if is_empty || !client.reverts_settings(&report.revert) {
-                report.not_undone = Some(client.not_undone(&report.revert).await?);
+                report.not_undone = Some(client.not_undone_of(load, &report.revert).await?);
             }
             if args.plan {
                 return report.print(&plan);
@@ -76,13 +77,13 @@ pub fn run(args: Args) -> Result<()> {
         }
         let bar = ProgressBar::new_spinner();
         let show = |facts| bar.set_message(format!("reverting: {} so far", count(facts, "fact")));
-        let reverted = client.revert(&report.revert, show).await;
+        let reverted = client.revert_of(load, &report.revert, show).await;
         bar.finish_and_clear();
         let reverted = reverted?;
         if !report.is_refused(&reverted) {
             let warn =
                 |error: &ClientError| note(format_args!("warning: shapes and settings were not checked: {error}"));
-            report.not_undone = client.not_undone(&report.revert).await.inspect_err(warn).ok();
+            report.not_undone = client.not_undone_of(load, &report.revert).await.inspect_err(warn).ok();
         }
         report.finish(&reverted)
     }))
@@ -111,6 +112,8 @@ async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<
 
 /// Says what a revert would do, or has done.
 struct Report {
+    /// If there is one, only its transactions are undone.
+    load: Option<LoadId>,
     revert: Revert,
     /// None if it is unknown.
     not_undone: Option<Vec<NotUndone>>,
@@ -145,6 +148,7 @@ impl Report {
             let describe = |left: &NotUndone| documents::not_undone(left.graph, left.changes);
             let not_undone = self.not_undone.as_ref().map(|all| Vec::from_iter(all.iter().map(describe)));
             document["not_undone"] = not_undone.into();
+            document["load"] = self.load.map(|load| load.to_string()).into();
             document["version"] = 1.into();
             document["after"] = self.revert.after.to_string().into();
             document["until"] = self.revert.until.to_string().into();
@@ -152,7 +156,6 @@ impl Report {
         }
         self.conflicts(reverted).iter().try_for_each(|line| writeln!(out, "{line}"))?;
         let Reverted { version, inserted, deleted, .. } = *reverted;
-        let Revert { after, until, .. } = self.revert;
         let omissions = self.omissions();
         match version {
             // Its counts are unknown if its api node has failed after the commit.
@@ -165,14 +168,15 @@ impl Report {
             None if self.is_refused(reverted) => {}
             None if reverted.conflicts > 0 => writeln!(out, "nothing else is left to undo")?,
             None if !omissions.is_empty() => writeln!(out, "nothing to undo in the data")?,
-            None => writeln!(out, "nothing to undo: no change after version {after} up to {until} is still in effect")?,
+            None => writeln!(out, "nothing to undo: no change {} is still in effect", self.scope())?,
         }
         Ok(omissions.iter().try_for_each(|line| writeln!(out, "{line}"))?)
     }
 
     /// What the revert leaves out, with the commands that undo it.
     fn omissions(&self) -> Vec<String> {
-        let transactions = format!("{}..{}", self.revert.after.index.next(), self.revert.until.index);
+        let range = || format!("{}..{}", self.revert.after.index.next(), self.revert.until.index);
+        let transactions = self.load.map_or_else(range, |load| load.to_string());
         let line = |left: &NotUndone| {
             let what = match left.graph {
                 SHAPES_GRAPH => "the shapes",
@@ -185,10 +189,15 @@ impl Report {
         self.not_undone.iter().flatten().map(line).collect()
     }
 
-    fn consequence(&self, plan: &Reverted) -> String {
+    /// Which changes are undone.
+    fn scope(&self) -> String {
         let Revert { after, until, .. } = self.revert;
+        self.load.map_or_else(|| format!("after version {after} up to {until}"), |load| format!("of {load}"))
+    }
+
+    fn consequence(&self, plan: &Reverted) -> String {
         let (inserted, deleted) = (count(plan.inserted, "fact"), HumanCount(plan.deleted));
-        format!("Undoing the changes after version {after} up to {until} inserts {inserted} and deletes {deleted}")
+        format!("Undoing the changes {} inserts {inserted} and deletes {deleted}", self.scope())
     }
 
     /// The conflicts and what becomes of them, line by line.

@@ -9,7 +9,7 @@ mod state;
 use super::connect::Connection;
 use super::from_backup::FromBackupArgs;
 use super::http::GatewayArgs;
-use super::load::{check_files, load_files};
+use super::load::{check_files, end_load, load_files};
 use super::local::{restart, start_gateway, stop, suggest_commands};
 use super::logging::note;
 use super::plural::count;
@@ -233,10 +233,12 @@ impl<'a> Start<'a> {
         }
         let known = state.clone();
         let unloaded = client.env().blocking(move || known.unloaded(files)).await?;
+        let load = beam_client::NamedLoad::new();
         for (file, source) in unloaded {
-            load_files(client, &self.connection, &[file]).await.map_err(with_load_hint)?;
+            load_files(client, &self.connection, &[file], &load).await.map_err(with_load_hint)?;
             state.add(source)?;
         }
+        end_load(client, &load).await;
         state.add_directories(self.arguments)?;
         self.until_answering().await;
         Ok(())

@@ -1,7 +1,7 @@
 //! Which files to load: those that are named, and all RDF files in directories.
 
-use beam_rdf::format::Format;
-use beam_rdf::read::{Options, ReadError, is_stdin};
+use beam_rdf::format::{Compression, Format};
+use beam_rdf::read::{Options, ReadError, is_stdin, may_be_rdf};
 use std::collections::HashSet;
 use std::fs;
 use std::io;
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 pub struct Files {
     /// In the order of the arguments; those of a directory by name.
     pub found: Vec<PathBuf>,
-    /// Files in directories whose names show no RDF format.
+    /// Files in directories that are no RDF by their names, and archives and JSON without RDF.
     pub others: Vec<PathBuf>,
 }
 
@@ -25,13 +25,27 @@ pub fn find(paths: &[PathBuf], options: &Options) -> Result<Files, ReadError> {
     let (mut files, mut visited) = (Files::default(), HashSet::new());
     for path in paths {
         if is_stdin(path) || !fs::metadata(options.file_of(path)).map_err(|error| failed(path, &error))?.is_dir() {
-            options.format_of(path)?;
+            check(path, options)?;
             files.found.push(path.clone());
         } else {
             files.search(path, &mut visited)?;
         }
     }
     Ok(files)
+}
+
+/// Fails if a file is no RDF. A pipe can be read only once, so it is not looked at.
+fn check(path: &Path, options: &Options) -> Result<(), ReadError> {
+    let is_regular = !is_stdin(path) && options.file_of(path).is_file();
+    if is_regular { options.open(path, Some(0)).map(drop) } else { Ok(()) }
+}
+
+/// Whether a file in a directory is loaded. A directory may hold copies and notes that begin like RDF, so the name counts here.
+fn has_facts(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    let (name, _) = Compression::of_name(&name);
+    let may_have_facts = (name.ends_with(".zip") || name.ends_with(".json")) && path.is_file();
+    Format::of_path(path).is_some() || (may_have_facts && may_be_rdf(path))
 }
 
 fn failed(path: &Path, error: &io::Error) -> ReadError {
@@ -56,7 +70,7 @@ impl Files {
             let path = directory.join(name);
             if path.is_dir() {
                 self.search(&path, visited)?;
-            } else if Format::of_path(&path).is_some() {
+            } else if has_facts(&path) {
                 self.found.push(path);
             } else {
                 self.others.push(path);

@@ -5,7 +5,7 @@
 //! are stored once. Before a record is used, two checks protect from skipping facts that are missing: the database still has the version that
 //! the facts are in, and one of them; and the file still begins with the same facts.
 
-use beam_client::{Client, ClientError};
+use beam_client::{Client, ClientError, LoadId};
 use beam_rdf::batch::Mark;
 use beam_rdf::write::text;
 use beam_wire::message::api::Shape;
@@ -34,6 +34,8 @@ pub struct Record {
     pub version: Option<(u64, u64)>,
     /// A query for one of them.
     pub ask: Option<String>,
+    /// The name of the load in the history, which the rest of it gets, too.
+    pub load: Option<LoadId>,
 }
 
 impl Record {
@@ -48,7 +50,7 @@ impl Record {
     pub fn complete(&mut self, files: &[PathBuf]) -> io::Result<()> {
         let (version, ask) = (self.version, self.ask.take());
         let (files, files_hash) = (files.len(), files_hash(files)?);
-        *self = Record { files, files_hash, version, ask, ..Record::default() };
+        *self = Record { files, files_hash, version, ask, load: self.load, ..Record::default() };
         Ok(())
     }
 

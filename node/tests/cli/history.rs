@@ -5,7 +5,8 @@ use crate::serve::serve;
 use beam_client::SHAPES_GRAPH;
 use beam_testbed::Home;
 use beam_testbed::output::{fails, succeeds, text};
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::io::{Cursor, Write};
 
 #[test]
 fn a_dropped_graph_is_found_read_and_brought_back() {
@@ -53,6 +54,89 @@ fn a_dropped_graph_is_found_read_and_brought_back() {
     shapes_and_settings_come_back_for_an_admin(&home);
     an_export_comes_back_with_its_blank_nodes(&home);
     a_patch_needs_the_history_and_its_last_row(&home);
+}
+
+#[test]
+fn a_load_is_one_row_and_is_undone_as_one() {
+    let home = Home::empty(BEAM).unwrap();
+    let write = |name: &str, content: &[u8]| std::fs::write(home.path().join(name), content).unwrap();
+    let run = |line: &str| home.run(&Vec::from_iter(line.split(' ')));
+    let json = |line: &str| serde_json::from_str::<Value>(&succeeds(&run(&format!("{line} --output json")))).unwrap();
+    let values = || {
+        let query = ["query", "--format", "csv", "SELECT ?o { ?s <urn:p> ?o FILTER isNumeric(?o) } ORDER BY ?o"];
+        Vec::from_iter(succeeds(&home.run(&query)).lines().skip(1)).join(" ")
+    };
+    write("dump.n3.zip", &zipped(&[("d/1.n3", "_:b <urn:p> 1 ."), ("d/2.n3", "_:b <urn:p> 1 ."), ("README", "Hello")]));
+    write("turtle.owl", b"@prefix u: <urn:> . u:s u:p 2 .");
+    let _server = serve(&home, &["dump.n3.zip", "turtle.owl"]);
+    assert_eq!(values(), "1 1 2", "each member has its own blank nodes");
+    let served = json("history")["rows"].clone();
+    assert_eq!(
+        (&served[0]["load"]["files"], &served[0]["inserted"]),
+        (&json!(["dump.n3.zip", "turtle.owl"]), &json!(3))
+    );
+
+    // The load stops at an invalid line. Another write and another load come before its rest.
+    let lines =
+        |numbers: std::ops::Range<u32>| String::from_iter(numbers.map(|n| format!("<urn:{n}> <urn:p> \"{n}\" .\n")));
+    write("a.nt", format!("{}oops\n{}", lines(0..40), lines(40..44)).as_bytes());
+    write("b", b"<urn:s> <urn:p> 2 . <urn:t> <urn:p> 3 .");
+    let stopped = run("load a.nt b --batch 2");
+    fails(&stopped, 1, &["a.nt:41:", "to undo this load: beam revert load-"]);
+    succeeds(&home.run(&["update", "INSERT DATA { <urn:other> <urn:p> 4 }"]));
+    write("piped.zip", &zipped(&[("5.ttl", "<urn:piped> <urn:p> 5 ."), ("notes.txt", "Hello")]));
+    fails(&home.script(r#""$0" load - < piped.zip"#).output().unwrap(), 0, &["stdin/notes.txt: not loaded"]);
+    let loaded = json("load a.nt b --batch 2 --skip-invalid");
+    let (id, revert) = (loaded["load"].as_str().unwrap(), loaded["revert"].as_str().unwrap());
+    assert!(text(&stopped).contains(revert), "the rest has the same name");
+    assert_eq!(loaded["files"], json!([{ "name": "a.nt", "facts": 4 }, { "name": "b", "facts": 2 }]));
+    assert_eq!((&loaded["facts"], &loaded["skipped"]), (&json!(6), &json!(1)));
+
+    let history = json("history");
+    let summary = |row: &Value| json!([row["load"]["files"], row["load"]["transactions"], row["inserted"]]);
+    let rows = Value::from_iter(history["rows"].as_array().unwrap().iter().map(summary));
+    let expected = json!([[["a.nt", "b"], 23, 45], [["stdin"], 1, 1], [null, null, 1], summary(&served[0])]);
+    assert_eq!((rows, &history["rows"][0]["load"]["id"]), (expected, &json!(id)));
+    assert!(history["transactions"].as_array().unwrap().len() > 25);
+    let mut page = json("history -n 1");
+    for row in &history["rows"].as_array().unwrap()[1..] {
+        page = json(&format!("history -n 1 --page {}", page["next_page"].as_str().unwrap()));
+        assert_eq!(page["rows"], json!([row]));
+    }
+    assert_eq!(page["next_page"], Value::Null);
+    assert_eq!(summary(&json("history --subject <urn:7>")["rows"][0]), json!([["a.nt"], 1, 1]));
+    let table = succeeds(&run("history"));
+    assert!(table.lines().count() == 5 && table.contains(id) && table.contains("a.nt, b"), "{table}");
+    assert!(succeeds(&run("history --transactions")).lines().count() > 25);
+    assert_eq!(succeeds(&run(&format!("history {id}"))).lines().count(), 45);
+
+    let undo = format!("{} --yes --client writer", revert.strip_prefix("beam ").unwrap());
+    assert!(succeeds(&run(&undo)).ends_with("0 facts inserted, 45 deleted\n"));
+    assert_eq!(values(), "1 1 2 4 5", "what was there before, and what others have written, stays");
+    assert!(succeeds(&run(&undo)).contains("nothing to undo"));
+    fails(&run("revert load-5-00000000 --yes"), 1, &["no transaction of load-5-00000000"]);
+    fails(&run("revert load-5"), 2, &["load-4711-9f3a61c2"]);
+
+    let replaced = json("load --replace b");
+    assert_eq!(values(), "2 3");
+    assert_eq!(json(&format!("revert {} --yes", replaced["load"].as_str().unwrap()))["deleted"], 1);
+    assert_eq!(values(), "1 1 2 4 5");
+    assert!(!succeeds(&run("export --graph urn:beam:config")).contains("urn:beam:loads"), "no receipt is left");
+
+    write("a.csv", b"name,age\nAnn,41\n");
+    fails(&run("load b a.csv"), 1, &["a.csv: this is a table"]);
+    write("rules.n3", b"<urn:a> <urn:p> 6 .\n{ <urn:a> <urn:p> 7 } => { <urn:a> <urn:p> 8 } .");
+    fails(&run("load rules.n3"), 1, &["rules.n3:2:1", "rules of N3"]);
+    assert_eq!(values(), "1 1 2 4 5");
+}
+
+fn zipped(members: &[(&str, &str)]) -> Vec<u8> {
+    let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, content) in members {
+        archive.start_file(*name, zip::write::SimpleFileOptions::default()).unwrap();
+        archive.write_all(content.as_bytes()).unwrap();
+    }
+    archive.finish().unwrap().into_inner()
 }
 
 fn an_export_comes_back_with_its_blank_nodes(home: &Home) {

@@ -1,8 +1,9 @@
 //! The past over HTTP: reads by time, the history with the names of tokens, differences and reverts.
 
-use crate::cluster::{Expect, Home};
+use crate::cluster::{Expect, Home, Server};
 use reqwest::Method;
 use serde_json::{Value, json};
+use std::io::{Cursor, Write};
 
 #[test]
 fn tokens_are_writers_and_undo_only_within_their_rights() {
@@ -74,4 +75,44 @@ fn tokens_are_writers_and_undo_only_within_their_rights() {
     revert("").bearer_auth(&writer).refused(409, "conflicts=skip");
     revert("conflicts=force").bearer_auth(&writer).expect(200);
     assert_eq!(values("latest").rows().len(), "2 3 <b>".len());
+
+    an_uploaded_archive_is_a_load(&all);
+}
+
+fn an_uploaded_archive_is_a_load(beam: &Server) {
+    let zipped = |second: &str| {
+        let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        for (name, content) in [("a.n3", "_:b <urn:z> 1 ."), ("README.md", "# Hello"), ("more/b", second)] {
+            archive.start_file(name, zip::write::SimpleFileOptions::default()).unwrap();
+            archive.write_all(content.as_bytes()).unwrap();
+        }
+        archive.finish().unwrap().into_inner()
+    };
+    let form = |name: &str, content: &[u8]| {
+        let head = format!("--b\r\nContent-Disposition: form-data; name=f; filename={name}\r\n\r\n");
+        let body = [head.as_bytes(), content, b"\r\n--b--\r\n"].concat();
+        beam.post("/store?graph=urn:z", "multipart/form-data; boundary=b", body)
+    };
+    let values = || beam.query("SELECT ?o { GRAPH <urn:z> { ?s ?p ?o } }").rows();
+    form("all.zip", &zipped("_:b <urn:z> 1 .\noops")).refused(400, "all.zip/more/b:2:");
+    form("a.csv", b"a,b\n1,2\n").refused(400, "this is a table");
+    let archive = zipped("_:b <urn:z> 1 .");
+    form("all.zip", &archive).header("idempotency-key", "z").expect(201);
+    form("all.zip", &archive).header("idempotency-key", "z").expect(201);
+    assert_eq!(values(), "1 1");
+    beam.post("/store?graph=urn:z&file=again.zip", "application/zip", archive).expect(204);
+
+    let newest = beam.get("/api/history?limit=1").expect(200).json();
+    assert_eq!(newest["rows"][0]["load"]["files"], json!(["again.zip"]));
+    let page = format!("/api/history?limit=1&page={}", newest["next_page"].as_str().unwrap());
+    let row = beam.get(&page).expect(200).json()["rows"][0].clone();
+    assert_eq!(json!([row["load"]["files"], row["inserted"]]), json!([["all.zip"], 2]));
+    beam.get("/api/history?page=7").refused(400, "`page`");
+
+    let load = row["load"]["id"].as_str().unwrap();
+    let difference = beam.get(&format!("/api/difference?load={load}")).expect(200).json();
+    assert_eq!(difference["changes"].as_array().unwrap().len(), 2);
+    beam.request(Method::POST, &format!("/api/revert?load={load}&after=1")).refused(400, "leave out");
+    assert_eq!(beam.request(Method::POST, &format!("/api/revert?load={load}")).expect(200).json()["deleted"], 2);
+    assert_eq!(values(), "1 1");
 }

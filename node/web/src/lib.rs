@@ -176,7 +176,11 @@ fn with_query(url: &str, text: &str) -> Result<Url, WebError> {
     Ok(url)
 }
 
-fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Client, WebError> {
+/// An HTTP client that follows no redirect, with further settings.
+///
+/// # Errors
+/// If TLS cannot be set up.
+pub fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Client, WebError> {
     // It fails only if there is a provider already.
     drop(rustls::crypto::ring::default_provider().install_default());
     let agent = concat!("Beam/", env!("CARGO_PKG_VERSION"));
@@ -234,7 +238,12 @@ impl Response {
             .content_type()
             .and_then(|own| Some(own.get_param(mime::CHARSET).filter(|name| *name != mime::UTF_8)?.to_string()));
         let encoding = charset.and_then(|name| Encoding::from_name(&name));
-        Options { format, encoding, base: Some(base_of(self.0.url(), url::Position::AfterQuery)), ..Options::default() }
+        Options {
+            expected: format,
+            encoding,
+            base: Some(base_of(self.0.url(), url::Position::AfterQuery)),
+            ..Options::default()
+        }
     }
 
     /// The URL that has answered, as an IRI without parameters.

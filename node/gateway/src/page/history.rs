@@ -8,21 +8,24 @@ use crate::problem::Problem;
 use crate::rights::Right;
 use crate::share::Work;
 use crate::version::parse_when;
-use beam_client::{Client, DEFAULT_GRAPH, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When};
+use beam_client::{
+    Client, DEFAULT_GRAPH, HistoryPage, LoadId, LoadSpan, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When,
+};
 use beam_rdf::history::{self as documents, parse_node};
 use beam_wire::command::Builder;
 use beam_wire::message::history::HISTORY_MAX;
 use beam_wire::term::TermError;
-use beam_wire::{Code, Term, Version};
+use beam_wire::{Code, Position, Term, Version};
 use http_body_util::{BodyExt, Limited};
 use serde_json::{Value, json};
+use std::str::FromStr;
 
 /// The default number of transactions, and of facts.
 const LIMIT: u32 = 100;
 /// A difference ends after so many bytes of terms.
 const DIFFERENCE_BYTES_MAX: usize = 4 << 20;
 
-/// The newest transactions after `since` up to `until`.
+/// The newest transactions after `since` up to `until`, also with one row for each load. `page` continues those rows.
 pub(super) async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
     let _permit = exchange.permit(Work::History).await?;
@@ -31,17 +34,27 @@ pub(super) async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         Some(since) => client.beginning_of(since).await?,
         None => None,
     };
-    let until = client.position_of(when(exchange, "until")?.unwrap_or(When::Latest)).await?;
-    Ok(json(&documents::transactions(&client.history(after, until, &subset, limit).await?)))
+    let HistoryPage { until, listed } = match (parsed(exchange, "page")?, when(exchange, "until")?) {
+        (Some(_), Some(_)) => return Err(Problem::invalid("`page` names where the list goes on: leave out `until`")),
+        (Some(page), None) => page,
+        (None, until) => {
+            HistoryPage { until: client.named_version(until.unwrap_or(When::Latest)).await?, listed: Vec::new() }
+        }
+    };
+    let until = Position::Exact(until);
+    let transactions = client.history(after, until, &subset, limit).await?;
+    let rows = client.history_rows(after, until, &listed, &subset, limit).await?;
+    Ok(json(&documents::list(&transactions, &rows)))
 }
 
-/// The first facts in which the versions `after` and `until` differ.
+/// The first facts in which the versions `after` and `until` differ, or that a `load` has changed.
 pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
     let _permit = exchange.permit(Work::History).await?;
     let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
-    let (after, until) = versions(exchange, &client).await?;
-    let mut difference = client.difference(after, until, &subset).await?;
+    let load = parsed(exchange, "load")?;
+    let (after, until) = versions(exchange, &client, load).await?;
+    let mut difference = client.difference_of(load, after, until, &subset).await?;
     let (mut changes, mut bytes) = (Vec::new(), 0);
     let is_complete = loop {
         let Some(change) = difference.next().await? else { break true };
@@ -55,7 +68,8 @@ pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Prob
     Ok(json(&json!({ "after": after, "until": until, "changes": changes, "complete": is_complete })))
 }
 
-/// Undoes what has changed between the versions `after` and `until`. With `plan=true`, it only says what that would change.
+/// Undoes what has changed between the versions `after` and `until`, or what a `load` has changed.
+/// With `plan=true`, it only says what that would change.
 pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let (caller, subset) = (&exchange.caller, readable_subset(exchange)?);
     caller.require(Right::Write)?;
@@ -65,7 +79,7 @@ pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
     let _slot = caller.enter()?;
     let _permit = exchange.permit(Work::History).await?;
     // To overlook `plan` or `graph` would undo more than the caller wants.
-    exchange.parameters.only(&["after", "until", "graph", "subject", "plan", "conflicts", "timeout"])?;
+    exchange.parameters.only(&["after", "until", "load", "graph", "subject", "plan", "conflicts", "timeout"])?;
     if Limited::new(body, 0).collect().await.is_err() {
         return Err(Problem::invalid("a revert takes no body: put its parameters into the URL"));
     }
@@ -78,7 +92,8 @@ pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
         }
     };
     let is_plan = exchange.parameters.switch("plan")?.unwrap_or(false);
-    let (after, until) = versions(exchange, &exchange.client()?).await?;
+    let load = parsed(exchange, "load")?;
+    let (after, until) = versions(exchange, &exchange.client()?, load).await?;
     let client = exchange.client_within(caller.limits.transfer_timeout);
     let plain = Revert { after, until, subset, on_conflict };
     let mut revert = plain.clone();
@@ -86,12 +101,12 @@ pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
         revert.subset = revert.subset.with_settings();
     }
 
-    let mut reverted = send(&client, &revert, is_plan).await?;
+    let mut reverted = send(&client, load, &revert, is_plan).await?;
     // An api node of an earlier release finds nothing in a subset with the settings.
     let found_nothing = matches!(reverted, Reverted { version: None, inserted: 0, deleted: 0, conflicts: 0, .. });
     if found_nothing && revert != plain {
         revert = plain;
-        reverted = send(&client, &revert, is_plan).await?;
+        reverted = send(&client, load, &revert, is_plan).await?;
     }
     if !is_plan && reverted.version.is_none() && reverted.conflicts > 0 && on_conflict == OnConflict::Refuse {
         let detail = "nothing was changed, because later transactions have changed the same values: see them with plan=true, and \
@@ -100,17 +115,17 @@ pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
     }
     let mut document = documents::reverted(&reverted).map_err(not_rdf)?;
     let will_undo_all = is_plan && client.reverts_settings(&revert);
-    document["not_undone"] = if will_undo_all { json!([]) } else { not_undone(&client, &revert).await };
+    document["not_undone"] = if will_undo_all { json!([]) } else { not_undone(&client, load, &revert).await };
     Ok(json(&document))
 }
 
-async fn send(client: &Client, revert: &Revert, is_plan: bool) -> Result<Reverted, Problem> {
-    Ok(if is_plan { client.plan_revert(revert).await? } else { client.revert(revert, drop).await? })
+async fn send(client: &Client, load: Option<LoadId>, revert: &Revert, is_plan: bool) -> Result<Reverted, Problem> {
+    Ok(if is_plan { client.plan_revert_of(load, revert).await? } else { client.revert_of(load, revert, drop).await? })
 }
 
 /// Null if that is unknown. The revert may be committed, so the request must not fail.
-async fn not_undone(client: &Client, revert: &Revert) -> Value {
-    match client.not_undone(revert).await {
+async fn not_undone(client: &Client, load: Option<LoadId>, revert: &Revert) -> Value {
+    match client.not_undone_of(load, revert).await {
         Ok(all) => all.iter().map(|left| documents::not_undone(left.graph, left.changes)).collect(),
         Err(error) => {
             tracing::warn!("it is unknown whether a revert has left changes of shapes or settings: {error}");
@@ -153,9 +168,20 @@ fn named_graph<'s>(
     }
 }
 
-/// The versions that `after` and `until` name. The second is the latest by default.
-async fn versions(exchange: &Exchange<'_>, client: &Client) -> Result<(Version, Version), Problem> {
+/// The versions that `after` and `until` name. The second is the latest by default. A load has its own.
+async fn versions(
+    exchange: &Exchange<'_>,
+    client: &Client,
+    load: Option<LoadId>,
+) -> Result<(Version, Version), Problem> {
     let after = when(exchange, "after")?;
+    if let Some(load) = load {
+        if after.is_some() || when(exchange, "until")?.is_some() {
+            return Err(Problem::invalid("`load` names the transactions: leave out `after` and `until`"));
+        }
+        let LoadSpan { after, until } = client.find_load(load).await?;
+        return Ok((after, until));
+    }
     let after =
         after.ok_or_else(|| Problem::invalid("name the version or the time before the changes with `after`"))?;
     let until = when(exchange, "until")?.unwrap_or(When::Latest);
@@ -164,6 +190,11 @@ async fn versions(exchange: &Exchange<'_>, client: &Client) -> Result<(Version, 
 
 fn when(exchange: &Exchange<'_>, name: &'static str) -> Result<Option<When>, Problem> {
     exchange.parameters.one(name)?.map(|text| parse_when(name, text)).transpose()
+}
+
+fn parsed<T: FromStr<Err = String>>(exchange: &Exchange<'_>, name: &'static str) -> Result<Option<T>, Problem> {
+    let parse = |text: &str| text.parse().map_err(|why| Problem::invalid(format!("`{name}`: {why}")));
+    exchange.parameters.one(name)?.map(parse).transpose()
 }
 
 fn limit(exchange: &Exchange<'_>) -> Result<u32, Problem> {

@@ -84,6 +84,10 @@ impl Allowance {
         self.state.is_exceeded.store(true, Relaxed);
     }
 
+    pub(super) fn bytes_max(&self) -> u64 {
+        self.bytes_max
+    }
+
     pub(super) fn memory_bytes(&self) -> Option<u64> {
         self.memory_bytes
     }

@@ -16,18 +16,28 @@ const ZSTD_WINDOW_BYTES_MAX: u64 = 128 << 20;
 /// Enough for the default levels of all formats, whatever the memory limit is.
 const MEMORY_BYTES_MIN: u64 = 16 << 20;
 
+/// The bytes that show a compression or an archive.
+pub(super) const MAGIC_BYTES: u64 = 6;
+
 /// The text of a file, which may consist of several compressed ones.
 pub(super) fn decompressed(
     input: impl Read + Send + 'static,
     allowance: &Allowance,
 ) -> io::Result<Box<dyn Read + Send>> {
-    let (first, input) = peek(input, 6)?;
-    let Some(compression) = Compression::of_bytes(&first) else {
-        return match first.as_slice() {
-            [b'P', b'K', 3, 4, ..] => Err(io::Error::other("this is a zip archive: unpack it first")),
-            _ => Ok(Box::new(input)),
-        };
-    };
+    let (first, input) = peek(input, MAGIC_BYTES)?;
+    match Compression::of_bytes(&first) {
+        Some(compression) => decompress(compression, input, allowance),
+        None if super::archive::is_zip(&first) => Err(io::Error::other("this is a zip archive: unpack it first")),
+        None => Ok(Box::new(input)),
+    }
+}
+
+/// Undoes one compression.
+pub(super) fn decompress(
+    compression: Compression,
+    input: impl Read + Send + 'static,
+    allowance: &Allowance,
+) -> io::Result<Box<dyn Read + Send>> {
     // A decoder that finds only empty members returns nothing, however long it works.
     let input = allowance.until_cancelled(BufReader::with_capacity(BUFFER_BYTES, input));
     let memory_bytes = allowance.memory_bytes().unwrap_or(u64::MAX).max(MEMORY_BYTES_MIN);
@@ -71,4 +81,20 @@ pub(super) fn peek<R: Read>(mut input: R, count: u64) -> io::Result<(Vec<u8>, im
     let mut first = Vec::new();
     input.by_ref().take(count).read_to_end(&mut first)?;
     Ok((first.clone(), Cursor::new(first).chain(input)))
+}
+
+/// As [`peek`], but the input returns an error only after the bytes that came before it.
+pub(super) fn peek_until_error<R: Read>(mut input: R, count: u64) -> (Vec<u8>, impl Read + use<R>) {
+    let mut first = Vec::new();
+    let error = input.by_ref().take(count).read_to_end(&mut first).err();
+    (first.clone(), Cursor::new(first).chain(Failure(error)).chain(input))
+}
+
+/// Returns its error at every read, or is empty.
+struct Failure(Option<io::Error>);
+
+impl Read for Failure {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        self.0.as_ref().map_or(Ok(0), |error| Err(io::Error::new(error.kind(), error.to_string())))
+    }
 }

@@ -55,12 +55,12 @@ impl Labels {
     }
 
     /// After the digits follows the label, if it is ASCII; for a node without one its number, as `-1`; otherwise a dot, with which no label
-    /// begins, and the bytes of the label in hexadecimal digits.
-    pub(super) fn rename(&self, term: &mut Term) -> io::Result<()> {
+    /// begins, and the bytes of the label in hexadecimal digits. `member` counts the files of an archive from 1, and is 0 for any other file.
+    pub(super) fn rename(&self, term: &mut Term, member: u64) -> io::Result<()> {
         match term {
             Term::Blank(label) if self.keeps_labels && is_label(label) => {}
             Term::Blank(label) => {
-                let number = self.load()?;
+                let number = self.load()?.wrapping_add(member);
                 match label.strip_prefix('-').unwrap_or(label) {
                     ascii if is_label(ascii) => label.insert_str(0, &format!("{number:016x}")),
                     other => {
@@ -69,7 +69,7 @@ impl Labels {
                     }
                 }
             }
-            Term::Triple(parts) => parts.iter_mut().try_for_each(|part| self.rename(part))?,
+            Term::Triple(parts) => parts.iter_mut().try_for_each(|part| self.rename(part, member))?,
             Term::Iri(_) | Term::Literal { .. } | Term::LangLiteral { .. } => {}
         }
         Ok(())

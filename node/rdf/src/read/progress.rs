@@ -2,7 +2,7 @@
 
 use crate::prefixes::is_prefix;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Read};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -12,6 +12,17 @@ const PREFIXES_MAX: usize = 256;
 pub(super) const PREFIX_BYTES_MAX: usize = 512;
 /// Enough for a warning.
 const UNDEFINED_KEYS_MAX: usize = 10;
+/// Enough for a note.
+const OTHER_MEMBERS_MAX: usize = 10;
+
+/// The files of an archive that are no RDF.
+#[derive(Clone, Debug, Default)]
+pub struct OtherMembers {
+    /// The first 10 of them, each after the name of the archive.
+    pub names: Vec<String>,
+    /// The number of all of them.
+    pub count: u64,
+}
 
 /// How much of a file was read, and what was found.
 #[derive(Clone, Debug, Default)]
@@ -22,8 +33,10 @@ struct Inner {
     bytes: AtomicU64,
     has_relative_iris: AtomicBool,
     is_only_context: AtomicBool,
+    is_no_rdf: AtomicBool,
     prefixes: Mutex<BTreeMap<String, String>>,
     undefined_keys: Mutex<BTreeSet<String>>,
+    other_members: Mutex<OtherMembers>,
 }
 
 impl Progress {
@@ -50,6 +63,28 @@ impl Progress {
     /// Whether the file is a JSON-LD context for other files. It has no facts, and does not stand for an empty graph.
     pub fn is_only_context(&self) -> bool {
         self.0.is_only_context.load(Relaxed)
+    }
+
+    /// The files of an archive that were passed over so far.
+    pub fn other_members(&self) -> OtherMembers {
+        locked(&self.0.other_members).clone()
+    }
+
+    /// Whether the file was refused because it is something else, and not because it is damaged.
+    pub(super) fn is_no_rdf(&self) -> bool {
+        self.0.is_no_rdf.load(Relaxed)
+    }
+
+    pub(super) fn found_no_rdf(&self) {
+        self.0.is_no_rdf.store(true, Relaxed);
+    }
+
+    pub(super) fn found_other_member(&self, name: String) {
+        let mut others = locked(&self.0.other_members);
+        others.count += 1;
+        if others.names.len() < OTHER_MEMBERS_MAX {
+            others.names.push(name);
+        }
     }
 
     pub(super) fn found_prefix(&self, name: &str, namespace: &str) {
@@ -94,5 +129,11 @@ impl<R: Read> Read for Counting<R> {
         let count = self.input.read(buffer)?;
         self.progress.0.bytes.fetch_add(count as u64, Relaxed);
         Ok(count)
+    }
+}
+
+impl<R: Seek> Seek for Counting<R> {
+    fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
+        self.input.seek(to)
     }
 }

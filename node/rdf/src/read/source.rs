@@ -5,6 +5,7 @@ use super::{Invalid, Quad, ReadError, failure};
 use beam_wire::Term;
 use beam_wire::env::Sizes;
 use beam_wire::settings::DEFAULT_GRAPH;
+use std::sync::Arc;
 
 pub(crate) struct Source {
     /// Its name in messages.
@@ -15,7 +16,11 @@ pub(crate) struct Source {
     pub(super) lacks_base: bool,
     /// How its sender names an encoding.
     pub(super) encoding_example: &'static str,
-    pub(super) labels: Labels,
+    /// Its name says N3, of which only Turtle is read.
+    pub(super) is_n3: bool,
+    pub(super) labels: Arc<Labels>,
+    /// Its number in its archive, which keeps its blank nodes apart from those of other members.
+    pub(super) member: u64,
     pub sizes: Sizes,
 }
 
@@ -38,7 +43,7 @@ impl Source {
 
     /// Gives the blank nodes of a term their new labels.
     pub fn rename(&self, term: &mut Term) -> Result<(), ReadError> {
-        self.labels.rename(term).map_err(|error| failure(&self.file, format!("reading failed: {error}")))
+        self.labels.rename(term, self.member).map_err(|error| failure(&self.file, format!("reading failed: {error}")))
     }
 
     /// An error about a fact that is well-formed but can't be stored.
@@ -52,6 +57,9 @@ impl Source {
         }
         if message.contains("UTF-8") {
             message = format!("this is not UTF-8: name the encoding, for example {}", self.encoding_example);
+        }
+        if self.is_n3 && skipped.is_some() && !message.contains("N3") {
+            message += " (Beam reads only the part of N3 that is Turtle)";
         }
         let (line, column) = (place.map(|place| place.line), place.map(|place| place.column));
         ReadError { file: self.file.clone(), line, column, message, skipped }

@@ -1,6 +1,7 @@
 use super::*;
 use std::io::Write;
 
+mod archives;
 mod invalid;
 mod jsonld;
 mod limits;
@@ -13,8 +14,8 @@ pub(crate) fn read_tiny(
     format: Format,
     load: u64,
 ) -> Result<Quads, ReadError> {
-    let options = Options { sizes: Sizes::tiny(), ..Options::default() };
-    options.read(input, file, format, Origin::Stream, Labels::new(load.into()))
+    let options = Options { format: Some(format), sizes: Sizes::tiny(), ..Options::default() };
+    options.read(Input::Stream(Box::new(input)), file, Origin::Stream, Labels::new(load.into()))
 }
 
 pub(crate) fn tiny(size: Size) -> usize {
@@ -183,7 +184,7 @@ fn labels_of_two_loads_and_of_other_scripts_stay_apart() {
 fn files_that_cannot_be_opened_say_why() {
     let error = open(Path::new("/no/such/file.nt"), None, 1).err().unwrap();
     assert!(error.to_string().starts_with("/no/such/file.nt: "), "{error}");
-    let error = open(Path::new("/no/such/file.csv"), None, 1).err().unwrap();
+    let error = open(Path::new("/dev/null"), None, 1).err().unwrap();
     assert!(error.message.contains("--format (nt, nq, ttl, trig, rdf, jsonld)"), "{error}");
     let error = open(Path::new("/"), Some(Format::Turtle), 1).err().unwrap();
     assert!(error.message.contains("directory"), "{error}");

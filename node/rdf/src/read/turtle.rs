@@ -19,6 +19,9 @@ use oxttl::trig::SliceTriGParser;
 use std::borrow::Cow;
 use std::io::Read;
 
+const NO_GRAPHS: &str =
+    "Turtle has no braces, and Beam reads no formulas or rules of N3. For named graphs, use --format trig";
+
 pub(super) struct Turtle {
     text: Text,
     /// The graph that the text is in, in TriG.
@@ -57,6 +60,8 @@ struct Part {
     bytes: usize,
     statements: usize,
     shape: Shape,
+    /// Whether a graph is open after any of them.
+    has_braces: bool,
     /// The graph that is open after them.
     graph_after: Option<Graph>,
 }
@@ -135,6 +140,7 @@ impl Turtle {
     fn find_part(&self, start: usize, statements: &mut Statements, part_bytes: usize) -> Option<Part> {
         let (text, is_all) = (&self.text.bytes()[start..], self.text.has_ended());
         let (mut bytes, mut count) = (0, 0);
+        let mut has_braces = false;
         // The search may have seen the beginning of a further statement, which must not count.
         let mut shape = Shape::default();
         while count < self.statements_max
@@ -143,13 +149,14 @@ impl Turtle {
         {
             bytes = end;
             count += 1;
+            has_braces |= statements.graph().is_some();
             shape = statements.shape();
         }
         if count == 0 && is_all && !self.text.has_failed() {
             (bytes, count, shape) = (text.len(), 1, statements.shape());
         }
         let graph_after = statements.graph().cloned();
-        (bytes > 0).then_some(Part { bytes, statements: count, shape, graph_after })
+        (bytes > 0).then_some(Part { bytes, statements: count, shape, has_braces, graph_after })
     }
 
     /// Parses a part and passes it. If it has several statements and fails, it stays, and nothing is returned.
@@ -194,7 +201,7 @@ impl Turtle {
                     Fault::Invalid { place, message, .. } => (place, message, text),
                     Fault::Excess(excess) => (place, self.budget.refuse(excess, "statement"), excerpt(text)),
                 };
-                let skipped = if self.graph_is_invalid { " (its graph is skipped)" } else { "" };
+                let skipped = if self.graph_is_invalid && self.has_graphs { " (its graph is skipped)" } else { "" };
                 vec![Err(Invalid::part(place, format!("{message}{skipped}"), text))]
             }
         };
@@ -249,6 +256,10 @@ impl<'a> Surroundings<'a> {
             true => Cow::Borrowed(text),
             false => [&before, text, after].concat().into(),
         };
+        // The parser would take the formula of a rule for the default graph, and assert its triples.
+        if part.has_braces && !self.has_graphs {
+            return Err(invalid(NO_GRAPHS.into()));
+        }
         if part.shape.triple_depth() > DEPTH_MAX {
             return Err(invalid(nesting::message()));
         }
@@ -257,9 +268,7 @@ impl<'a> Surroundings<'a> {
         let mut parser = self.context.parser(self.budget, invalid)?.for_slice(text.as_ref());
         let parsed = parser.try_for_each(|quad| match quad {
             Ok(quad) => match check(quad, &self.budget.sizes).map_err(invalid)? {
-                quad if quad.graph.is_some() && !self.has_graphs => {
-                    Err(invalid("Turtle has no graphs: use --format trig".into()))
-                }
+                quad if quad.graph.is_some() && !self.has_graphs => Err(invalid(NO_GRAPHS.into())),
                 quad => Ok(facts.push(quad)?),
             },
             Err(error) => {

@@ -5,7 +5,7 @@ use crate::cli::logging::note;
 use crate::cli::plural::count;
 use crate::load::record::{Record, RecordFile, directory};
 use anyhow::Result;
-use beam_client::{Client, Version};
+use beam_client::{Client, LoadId, Version};
 use beam_rdf::batch::Mark;
 use beam_rdf::read::Options;
 use std::io;
@@ -20,7 +20,8 @@ pub struct Journal {
     /// None if the load can't go on after an interruption.
     file: Option<RecordFile>,
     record: Record,
-    saved: Instant,
+    /// When the next commit is saved. The first one is saved at once, so that the rest of a load gets its name.
+    save_at: Instant,
 }
 
 impl Journal {
@@ -39,7 +40,7 @@ impl Journal {
         let authority = std::fs::read(connection.certs().join("ca.pem"));
         let arguments = format!("{paths:?} {options:?} {authority:?}");
         let file = directory().filter(|_| can_go_on).map(|directory| RecordFile::new(&directory, &arguments));
-        Journal { file, record: Record::default(), saved: now }
+        Journal { file, record: Record::default(), save_at: now }
     }
 
     /// Continues an interrupted load, unless its files or the database have changed.
@@ -85,12 +86,21 @@ impl Journal {
         self.record.file_number
     }
 
+    /// The name of the load in the history.
+    pub fn load(&self) -> Option<LoadId> {
+        self.record.load
+    }
+
+    pub fn set_load(&mut self, load: Option<LoadId>) {
+        self.record.load = load;
+    }
+
     /// All facts of the file before `mark` are loaded.
     pub fn reach(&mut self, mark: &Mark, version: Option<Version>, file_number: Option<u64>, now: Instant) {
         self.record.reach(mark, version);
         self.record.file_number = file_number;
-        if now >= self.saved + SAVE_EVERY {
-            self.saved = now;
+        if now >= self.save_at {
+            self.save_at = now + SAVE_EVERY;
             self.save();
         }
     }
@@ -106,8 +116,8 @@ impl Journal {
 
     /// The next file has changed, and is loaded from its beginning.
     pub fn restart_file(&mut self) {
-        let Record { files, files_hash, version, ask, .. } = std::mem::take(&mut self.record);
-        self.record = Record { files, files_hash, version, ask, ..Record::default() };
+        let Record { files, files_hash, version, ask, load, .. } = std::mem::take(&mut self.record);
+        self.record = Record { files, files_hash, version, ask, load, ..Record::default() };
     }
 
     pub fn save(&mut self) {

@@ -1,16 +1,18 @@
 //! A load in one transaction: with `--replace`, and under shapes, which the files must keep as a whole.
 
 use super::found::Found;
+use super::summary::{Summary, name_in_history};
 use super::{Args, HOW_TO_SKIP, number_of_pipe, report_shapes};
 use crate::cli::plural::count;
 use crate::cli::shapes;
 use crate::load::replace::{Bulk, ReplaceError, add, replace};
 use crate::load::skipped::Skipped;
 use anyhow::{Context, Result, bail};
-use beam_client::{BulkTransaction, Client, ClientError, SHAPES_GRAPH};
+use beam_client::{BulkTransaction, Client, ClientError, NamedLoad, Receipt, SHAPES_GRAPH};
 use beam_rdf::read::{Options, ReadError};
 use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term, Version};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -18,8 +20,12 @@ use std::time::Duration;
 /// How long the cluster may take to say whether it has shapes.
 const ASK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A transaction that notes the named graphs which it writes.
+/// A transaction that notes the named graphs which it writes, and commits the receipts of its load.
 struct Noting<'a> {
+    client: &'a Client,
+    load: &'a NamedLoad,
+    /// The files that were opened, each with the number of its facts.
+    files: &'a RefCell<Vec<(String, u64)>>,
     transaction: BulkTransaction,
     graphs: &'a mut BTreeSet<Term>,
 }
@@ -43,10 +49,19 @@ impl Bulk for Noting<'_> {
 
     async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
         self.note(graph.as_ref());
+        if let Some((_, facts)) = self.files.borrow_mut().last_mut() {
+            *facts += 1;
+        }
         self.transaction.insert(fact, graph).await
     }
 
-    async fn commit(self) -> Result<Version, ClientError> {
+    async fn commit(mut self) -> Result<Version, ClientError> {
+        let files = self.files.borrow().clone();
+        for (name, facts) in files {
+            if let Some(receipt) = self.client.load_receipt(self.load, &name_in_history(&name), facts).await? {
+                self.transaction.insert(receipt, Some(Receipt::graph())).await?;
+            }
+        }
         self.transaction.commit().await
     }
 }
@@ -70,12 +85,20 @@ pub async fn is_needed(args: &Args, options: &Options, client: &Client) -> bool 
     false
 }
 
-/// Returns the number of facts.
-pub async fn run(args: &Args, client: &Client, options: &Options, files: &[PathBuf], skipped: &Skipped) -> Result<u64> {
+pub async fn run(
+    args: &Args,
+    client: &Client,
+    load: &NamedLoad,
+    options: &Options,
+    files: &[PathBuf],
+    skipped: &Skipped,
+) -> Result<Summary> {
     let mut progress = Vec::new();
+    let opened = RefCell::new(Vec::new());
     let files = files.iter().map(|path| {
         let file = options.open(path, number_of_pipe(path, options, client))?;
         progress.push((file.file().to_owned(), file.progress()));
+        opened.borrow_mut().push((file.file().to_owned(), 0));
         Ok(file)
     });
     let mut unwritten = None;
@@ -87,7 +110,7 @@ pub async fn run(args: &Args, client: &Client, options: &Options, files: &[PathB
         false => Err(error),
     };
     let mut graphs = BTreeSet::new();
-    let bulk = Noting { transaction: client.bulk().await?, graphs: &mut graphs };
+    let bulk = Noting { client, load, files: &opened, transaction: client.bulk().await?, graphs: &mut graphs };
     let loaded = match args.replace {
         true => replace(bulk, options.graph.clone(), files, skip).await,
         false => add(bulk, files, skip).await,
@@ -114,5 +137,5 @@ pub async fn run(args: &Args, client: &Client, options: &Options, files: &[PathB
     if !graphs.is_empty() {
         report_shapes(shapes::after_load(client, &graphs).await);
     }
-    Ok(facts)
+    Ok(Summary { files: opened.into_inner(), version: Some(version) })
 }

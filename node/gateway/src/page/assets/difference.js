@@ -47,7 +47,7 @@ export function differenceView(span, { inserted, deleted }, signal) {
     fill(status, "Loading…");
     try {
       const { changes, complete } = await difference({ ...span, limit }, signal);
-      fill(table, changesView(changes, `The changes of ${span.until}`));
+      fill(table, changesView(changes, `The changes of ${span.load ?? span.until}`));
       const shown = `Only the first ${number(changes.length)} of ${count(inserted + deleted, "fact")} are shown.`;
       const hasMore = changes.length === limit && limit < FACTS_MAX;
       fill(status, !complete && [shown, hasMore && button(`Show up to ${number(FACTS_MAX)}`, FACTS_MAX)]);

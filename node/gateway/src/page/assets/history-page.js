@@ -1,4 +1,4 @@
-// The history page: the transactions that have changed facts, newest first.
+// The history page: the transactions that have changed facts, newest first. A load is one row.
 
 import { changes } from "./database.js";
 import { byId, fill, html } from "./dom.js";
@@ -30,22 +30,22 @@ export function historyPage() {
 }
 
 /**
- * Appends the transactions up to the version `until`. Without a version, it replaces the list by the newest ones.
- * @type {(filter: Filter, until: string | undefined, left: AbortSignal) => Promise<void>}
+ * Appends the rows of a later page. Without a page, it replaces the list by the newest ones.
+ * @type {(filter: Filter, page: string | undefined, left: AbortSignal) => Promise<void>}
  */
-async function list(filter, until, left) {
+async function list(filter, page, left) {
   listing.abort();
   listing = new AbortController();
   const signal = AbortSignal.any([left, listing.signal]);
   fill(byId("history-problem"));
   fill(byId("history-status"), "Loading…");
-  if (!until) fill(byId("history-more"));
+  if (!page) fill(byId("history-more"));
   try {
-    const answer = await transactions({ ...filter, until, limit: TRANSACTIONS_PER_REQUEST }, signal);
-    const items = answer.transactions.map((transaction) => transactionView(transaction, filter, left));
-    if (until) append(items);
+    const answer = await transactions({ ...filter, page, limit: TRANSACTIONS_PER_REQUEST }, signal);
+    const items = answer.rows.map((row) => transactionView(row, filter, left));
+    if (page) append(items);
     else replace(items);
-    drawEnd(answer.more_until, filter, left);
+    drawEnd(answer.next_page, filter, left);
   } catch (error) {
     if (signal.aborted) return;
     fill(byId("history-status"));
@@ -63,21 +63,23 @@ function append(items) {
 function replace(items) {
   const element = byId("transactions");
   const hadFocus = element.contains(document.activeElement);
-  const opened = new Set([...element.querySelectorAll("details[open]")].map(({ dataset }) => dataset.version));
+  const opened = new Set([...element.querySelectorAll(":scope > li > details[open]")].map(({ dataset }) => dataset.version));
   fill(element, items);
   for (const details of element.querySelectorAll("details")) details.open = opened.has(details.dataset.version);
   if (hadFocus) element.querySelector("summary")?.focus();
 }
 
-function drawEnd(moreUntil, filter, left) {
+function drawEnd(nextPage, filter, left) {
   const listed = byId("transactions").childElementCount;
   byId("history-list").hidden = listed === 0;
-  fill(byId("history-status"), listed > 0 ? listedText(listed, moreUntil) : emptyView(filter));
-  fill(byId("history-more"), moreUntil && html("button", { onclick: () => list(filter, moreUntil, left) }, "Older"));
+  fill(byId("history-status"), listed > 0 ? listedText(listed, nextPage) : emptyView(filter));
+  fill(byId("history-more"), nextPage && html("button", { onclick: () => list(filter, nextPage, left) }, "Older"));
 }
 
 function listedText(listed, hasMore) {
-  const size = count(listed, "transaction");
+  const loads = byId("transactions").querySelectorAll(":scope > li > .load").length;
+  const others = listed - loads;
+  const size = [others > 0 && count(others, "transaction"), loads > 0 && count(loads, "load")].filter(Boolean).join(" and ");
   return hasMore ? `The newest ${size}.` : `${size}. The history has no older ones.`;
 }
 

@@ -37,7 +37,7 @@ function notUndoneView({ graph, changes }) {
   return html("p", { class: "notice" }, text);
 }
 
-function scopeView({ graph, subject }) {
+function scopeView({ graph, subject, load }) {
   const facts = [
     subject && [" with the subject ", html("code", {}, subject)],
     graph && (graph === DEFAULT_GRAPH ? " in the default graph" : [" in the graph ", html("code", {}, graph)]),
@@ -47,7 +47,7 @@ function scopeView({ graph, subject }) {
     { class: "scope" },
     "Only the facts",
     facts,
-    " are reverted. Other changes of the transaction stay.",
+    ` are reverted. Other changes of the ${load ? "load" : "transaction"} stay.`,
   );
 }
 

@@ -1,4 +1,4 @@
-// Reverts a transaction: asks the gateway for the plan, lets the user decide, commits, and reports the outcome.
+// Reverts a transaction or a load: asks the gateway for the plan, lets the user decide, commits, and reports the outcome.
 
 import { dataChanged } from "./database.js";
 import { html } from "./dom.js";
@@ -21,7 +21,7 @@ addEventListener("beforeunload", (event) => isCommitting && event.preventDefault
  */
 export async function offerRevert(span, left) {
   if (isCommitting) return toast("Wait until the current revert has ended.");
-  const title = `Revert transaction ${span.until}`;
+  const title = span.load ? `Revert ${span.load}` : `Revert transaction ${span.until}`;
   try {
     for (;;) {
       const plan = await planInDialog(title, span, left);
