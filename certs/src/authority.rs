@@ -2,20 +2,25 @@
 
 use crate::certificate::Certificate;
 use crate::files::{self, CA_KEY, CA_PEM, Readers};
-use crate::{CertError, Credentials, Revocations};
+use crate::layout::Layout;
+use crate::verify::Verifier;
+use crate::{CertError, Credentials, Revocations, serial};
 use beam_wire::env::Env;
 use beam_wire::{Identity, Name};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, PKCS_ED25519, PublicKeyData, SanType, SerialNumber,
+    KeyUsagePurpose, PKCS_ED25519, PublicKeyData, SanType,
 };
-use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::path::Path;
 use std::time::Duration;
 use time::OffsetDateTime;
 
 /// New certificates are valid from this long before their creation, because clocks differ.
 pub(crate) const BACKDATED: Duration = Duration::from_secs(60 * 60);
+
+/// The start of the name of each authority. It tells Beam's own certificates from others.
+pub(crate) const NAME_PREFIX: &str = "beam authority ";
 
 /// The command that creates a certificate authority, for errors.
 const MAKE: &str = "`beam cert ca`";
@@ -43,7 +48,7 @@ impl Authority {
         let pair = key_pair(&key, "the new key")?;
         let mut params = root_params(&pair);
         (params.not_before, params.not_after) = validity(env.unix_time(), not_after)?;
-        params.serial_number = Some(serial_number(env));
+        params.serial_number = Some(serial::of_new_key(env));
         // SPIFFE: the identity of a signing authority is its trust domain.
         params.subject_alt_names = vec![uri(&format!("spiffe://{cluster}"))?];
         let root = params.self_signed(&pair).map_err(cannot_make)?.der().clone();
@@ -61,7 +66,9 @@ impl Authority {
     /// # Errors
     /// If a file is missing or invalid.
     pub fn load(dir: &Path) -> Result<Authority, CertError> {
-        let key = files::read_key(&dir.join(CA_KEY), MAKE)?;
+        let PrivateKeyDer::Pkcs8(key) = files::read_key(&dir.join(CA_KEY), MAKE)? else {
+            return Err(not_ed25519(&dir.join(CA_KEY).display().to_string()));
+        };
         let mut roots = files::read_certificates(&dir.join(CA_PEM), MAKE)?;
         let file = dir.join(CA_PEM).display().to_string();
         let public_key = key_pair(&key, &dir.join(CA_KEY).display().to_string())?.der_bytes().to_vec();
@@ -127,7 +134,7 @@ impl Authority {
         // The roots first: after a crash in between, the old key still matches one of them.
         let roots: String = self.roots.iter().map(files::certificate_pem).collect();
         files::write(&dir.join(CA_PEM), &roots, Readers::Everybody)?;
-        files::write(&dir.join(CA_KEY), &files::key_pem(&self.key), Readers::Owner)
+        files::write(&dir.join(CA_KEY), &files::key_pem(&self.key.clone_key().into()), Readers::Owner)
     }
 
     /// Issues a certificate with a new key. `lifetime` starts now.
@@ -140,10 +147,7 @@ impl Authority {
 
     /// As [`Authority::issue`], for a certificate that expires at this Unix time.
     pub(crate) fn issue_until(&self, env: &Env, identity: &Identity, end: Duration) -> Result<Credentials, CertError> {
-        let not_after = whole_seconds(end);
-        if not_after > self.not_after {
-            return Err(CertError::OutlivesAuthority { until: not_after, authority: self.not_after });
-        }
+        let not_after = self.checked_end(end)?;
         if *identity.cluster() != self.cluster {
             let what = identity.to_string();
             return Err(CertError::OtherCluster {
@@ -156,9 +160,19 @@ impl Authority {
         let mut params = leaf_params(identity)?;
         let revoked = self.revocations.of_name(identity.name()).map(|at| Duration::from_secs(at + 1));
         (params.not_before, params.not_after) = validity(env.unix_time().max(revoked.unwrap_or_default()), not_after)?;
-        params.serial_number = Some(serial_number(env));
+        params.serial_number = Some(serial::of_new_key(env));
         let certificate = self.sign(params, &key)?;
-        Credentials::new(identity.name().to_string(), self.roots.clone(), certificate, key)
+        let layout = Layout::of_beam(identity.name().as_str());
+        Credentials::new(layout, self.roots.clone(), vec![certificate], key.into())
+    }
+
+    /// The end of a new certificate in whole seconds, if the authority lasts as long.
+    pub(crate) fn checked_end(&self, end: Duration) -> Result<Duration, CertError> {
+        let not_after = whole_seconds(end);
+        if not_after > self.not_after {
+            return Err(CertError::OutlivesAuthority { until: not_after, authority: self.not_after });
+        }
+        Ok(not_after)
     }
 
     /// Signs a certificate, without checks.
@@ -167,10 +181,23 @@ impl Authority {
         params: CertificateParams,
         key: &PrivatePkcs8KeyDer<'_>,
     ) -> Result<CertificateDer<'static>, CertError> {
+        self.sign_for(params, &key_pair(key, "the new key")?)
+    }
+
+    /// As [`Authority::sign`], with only the public key.
+    pub(crate) fn sign_for(
+        &self,
+        params: CertificateParams,
+        key: &impl PublicKeyData,
+    ) -> Result<CertificateDer<'static>, CertError> {
         let own = key_pair(&self.key, CA_KEY)?;
         let issuer = Issuer::new(root_params(&own), own);
-        let signed = params.signed_by(&key_pair(key, "the new key")?, &issuer).map_err(cannot_make)?;
-        Ok(signed.der().clone())
+        Ok(params.signed_by(key, &issuer).map_err(cannot_make)?.der().clone())
+    }
+
+    /// Accepts what its trusted roots have signed, and not revoked.
+    pub(crate) fn verifier(&self, env: &Env) -> Result<Verifier, CertError> {
+        Verifier::new(&self.roots, self.cluster.clone(), &self.revocations, &env.crypto())
     }
 
     pub(crate) fn key(&self) -> &PrivatePkcs8KeyDer<'static> {
@@ -204,7 +231,7 @@ fn root_params(key: &KeyPair) -> CertificateParams {
     let mut params = CertificateParams::default();
     // Authorities of the same cluster need different names, so that a verifier can distinguish them.
     let id: String = params.key_identifier(key).iter().take(4).map(|byte| format!("{byte:02x}")).collect();
-    params.distinguished_name = common_name(&format!("beam authority {id}"));
+    params.distinguished_name = common_name(&format!("{NAME_PREFIX}{id}"));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params
@@ -235,7 +262,7 @@ pub(crate) fn uri(text: &str) -> Result<SanType, CertError> {
     text.try_into().map(SanType::URI).map_err(cannot_make)
 }
 
-fn validity(issued: Duration, not_after: Duration) -> Result<(OffsetDateTime, OffsetDateTime), CertError> {
+pub(crate) fn validity(issued: Duration, not_after: Duration) -> Result<(OffsetDateTime, OffsetDateTime), CertError> {
     let at = |unix: Duration| {
         i64::try_from(unix.as_secs())
             .ok()
@@ -249,13 +276,6 @@ fn whole_seconds(time: Duration) -> Duration {
     Duration::from_secs(time.as_secs())
 }
 
-/// 127 bits, mostly random: positive and unique (RFC 5280, 4.1.2.2).
-fn serial_number(env: &Env) -> SerialNumber {
-    let mut bytes: [u8; 16] = env.random();
-    bytes[0] = bytes[0] & 0x7f | 0x40;
-    SerialNumber::from_slice(&bytes)
-}
-
 /// An Ed25519 key from 32 random bytes. PKCS #8 adds a fixed prefix (RFC 8410).
 pub(crate) fn new_key(env: &Env) -> PrivatePkcs8KeyDer<'static> {
     const PREFIX: [u8; 16] = [0x30, 46, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 34, 4, 32];
@@ -265,10 +285,13 @@ pub(crate) fn new_key(env: &Env) -> PrivatePkcs8KeyDer<'static> {
 
 /// Parses a key. `what` is its name in errors.
 pub(crate) fn key_pair(key: &PrivatePkcs8KeyDer<'_>, what: &str) -> Result<KeyPair, CertError> {
-    KeyPair::from_pkcs8_der_and_sign_algo(key, &PKCS_ED25519)
-        .map_err(|_| CertError::malformed(what, "it is not an Ed25519 key"))
+    KeyPair::from_pkcs8_der_and_sign_algo(key, &PKCS_ED25519).map_err(|_| not_ed25519(what))
 }
 
-fn cannot_make(e: rcgen::Error) -> CertError {
+fn not_ed25519(what: &str) -> CertError {
+    CertError::malformed(what, "it is not an Ed25519 key. For another certificate authority, use `beam cert request`")
+}
+
+pub(crate) fn cannot_make(e: rcgen::Error) -> CertError {
     CertError::malformed("the new certificate", e)
 }

@@ -1,18 +1,41 @@
 //! Parses certificates.
 
-use crate::CertError;
-use crate::authority::BACKDATED;
+use crate::authority::{BACKDATED, NAME_PREFIX};
 use crate::revocations::hex;
+use crate::{CertError, Validity, serial};
 use beam_wire::Identity;
+use beam_wire::quic::Tls;
 use rustls::pki_types::CertificateDer;
 use std::time::Duration;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
+/// Which kind of certificate authority has signed a certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Issuer {
+    /// An [`Authority`](crate::Authority), which also renews and revokes it.
+    Beam,
+    /// Any other, such as that of a company or of cert-manager.
+    Outside,
+}
+
+impl Issuer {
+    /// What an operator does about a certificate of this issuer that nears its end.
+    pub fn how_to_renew(self) -> &'static str {
+        match self {
+            Issuer::Beam => "run `beam cert renew --publish` where ca.key is",
+            Issuer::Outside => "get a new one from its certificate authority",
+        }
+    }
+}
+
 /// The relevant parts of a certificate. The signature is not verified here.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Certificate {
     /// All URIs in its subject alternative names.
     pub(crate) uris: Vec<String>,
+    /// Its distinguished name, for people.
+    pub(crate) subject: String,
+    pub(crate) issuer: Issuer,
     /// The bytes of the public key.
     pub(crate) public_key: Vec<u8>,
     /// The serial number, in hexadecimal digits.
@@ -37,9 +60,13 @@ impl Certificate {
             _ => None,
         };
         let uris = names.map(|san| san.value.general_names.iter().filter_map(uri).collect()).unwrap_or_default();
+        let issuer_name = parsed.issuer().iter_common_name().find_map(|name| name.as_str().ok());
+        let is_of_beam = issuer_name.is_some_and(|name| name.starts_with(NAME_PREFIX));
         let unix = |seconds: i64| Duration::from_secs(seconds.max(0) as u64);
         Ok(Certificate {
             uris,
+            subject: parsed.subject().to_string(),
+            issuer: if is_of_beam { Issuer::Beam } else { Issuer::Outside },
             public_key: parsed.public_key().subject_public_key.data.to_vec(),
             serial: hex(parsed.raw_serial()),
             not_before: unix(parsed.validity().not_before.timestamp()),
@@ -47,9 +74,23 @@ impl Certificate {
         })
     }
 
-    /// When it was issued, in Unix time.
-    pub(crate) fn issued(&self) -> Duration {
-        self.not_before + BACKDATED
+    /// The certificate that an endpoint shows to its peers.
+    pub(crate) fn of_tls(tls: &Tls) -> Option<Certificate> {
+        let schemes = tls.client.crypto_provider().signature_verification_algorithms.supported_schemes();
+        let own = tls.client.client_auth_cert_resolver.resolve(&[], &schemes)?;
+        Certificate::read(own.cert.first()?, "the certificate in use").ok()
+    }
+
+    /// When its key was first certified, in Unix time. A renewal of the same key does not change that.
+    pub(crate) fn first_issued(&self) -> Duration {
+        match self.issuer {
+            Issuer::Beam => serial::first_issued(&self.serial).unwrap_or(self.not_before + BACKDATED),
+            Issuer::Outside => self.not_before,
+        }
+    }
+
+    pub(crate) fn validity(&self) -> Validity {
+        Validity::new(self.issuer, self.not_before, self.not_after)
     }
 
     /// Its identity.
@@ -60,4 +101,23 @@ impl Certificate {
             many => Err(CertError::ManyIdentities { what: what.into(), count: many.len() }),
         }
     }
+
+    /// The trust domain of its identity; none if the URI begins with the cluster.
+    pub(crate) fn trust_domain(&self) -> Option<&str> {
+        let (domain, path) = self.uris.first()?.strip_prefix("spiffe://")?.split_once('/')?;
+        path.starts_with("beam/").then_some(domain)
+    }
+}
+
+/// Splits concatenated certificates into the first one and the others. Bytes that are no certificate stay in one piece.
+pub(crate) fn split_chain(bytes: &[u8]) -> (CertificateDer<'_>, Vec<CertificateDer<'_>>) {
+    let length = |bytes: &[u8]| bytes.len() - X509Certificate::from_der(bytes).map_or(0, |(rest, _)| rest.len());
+    let (first, mut rest) = bytes.split_at(length(bytes));
+    let mut others = Vec::new();
+    while !rest.is_empty() {
+        let (next, after) = rest.split_at(length(rest));
+        others.push(next.into());
+        rest = after;
+    }
+    (first.into(), others)
 }

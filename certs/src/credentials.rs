@@ -1,16 +1,16 @@
 //! The credentials of a node or client: its certificate and key, and the trusted root certificates.
 
-use crate::authority::key_pair;
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Issuer, split_chain};
 use crate::files::{self, CA_PEM, Readers};
+use crate::key::Key;
+use crate::layout::{self, Layout};
 use crate::verify::{Usage, Verifier};
-use crate::{ALPN, CertError, Revocations};
+use crate::{ALPN, CertError, Renewals, Revocations};
 use beam_wire::Identity;
 use beam_wire::env::Env;
 use beam_wire::quic::Tls;
-use rcgen::PublicKeyData;
 use rustls::client::Resumption;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::NoServerSessionStorage;
 use rustls::version::TLS13;
 use rustls::{ClientConfig, ServerConfig};
@@ -19,64 +19,70 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The certificate and private key of a node or client, with the trusted root certificates.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Credentials {
-    file: String,
+    layout: Layout,
     identity: Identity,
     roots: Vec<CertificateDer<'static>>,
-    certificate: CertificateDer<'static>,
-    key: PrivatePkcs8KeyDer<'static>,
-    not_before: Duration,
-    not_after: Duration,
+    /// The certificate, then its intermediates.
+    chain: Vec<CertificateDer<'static>>,
+    /// The first of the chain.
+    pub(crate) parsed: Certificate,
+    key: Arc<PrivateKeyDer<'static>>,
     revocations: Revocations,
 }
 
-impl Clone for Credentials {
-    fn clone(&self) -> Self {
-        Self {
-            file: self.file.clone(),
-            identity: self.identity.clone(),
-            roots: self.roots.clone(),
-            certificate: self.certificate.clone(),
-            key: self.key.clone_key(),
-            not_before: self.not_before,
-            not_after: self.not_after,
-            revocations: self.revocations.clone(),
-        }
-    }
-}
-
 impl Credentials {
-    /// Checks that certificate and key match. `file` is the file name without extension.
+    /// Checks that certificate and key match. The chain is not empty.
     pub(crate) fn new(
-        file: String,
+        layout: Layout,
         roots: Vec<CertificateDer<'static>>,
-        certificate: CertificateDer<'static>,
-        key: PrivatePkcs8KeyDer<'static>,
+        chain: Vec<CertificateDer<'static>>,
+        key: PrivateKeyDer<'static>,
     ) -> Result<Credentials, CertError> {
-        let what = format!("{file}.pem");
-        let read = Certificate::read(&certificate, &what)?;
-        if read.public_key != key_pair(&key, &format!("{file}.key"))?.der_bytes() {
+        let what = layout.certificate.clone();
+        let parsed = Certificate::read(&chain[0], &what)?;
+        if parsed.public_key != Key::read(&key, &layout.key)?.public.bytes {
             return Err(CertError::KeyMismatch { what });
         }
-        let identity = read.identity(&what)?;
-        let (not_before, not_after) = (read.not_before, read.not_after);
+        let identity = parsed.identity(&what)?;
         let revocations = Revocations::default();
-        Ok(Credentials { file, identity, roots, certificate, key, not_before, not_after, revocations })
+        Ok(Credentials { layout, identity, roots, chain, parsed, key: Arc::new(key), revocations })
     }
 
-    /// Reads `NAME.pem`, `NAME.key`, `ca.pem` and, if it exists, `revoked.txt` from a directory. [`Credentials::tls`] checks whether
-    /// the certificate is currently valid.
+    /// Reads `NAME.pem`, `NAME.key`, `ca.pem` and, if it exists, `revoked.txt` from a directory. Without `NAME.pem`, it reads
+    /// `tls.crt`, `tls.key` and `ca.crt` from the folder `NAME`, or from the directory itself if they are those of `NAME`.
+    /// [`Credentials::tls`] checks whether the certificate is currently valid.
     ///
     /// # Errors
     /// If a file is missing or invalid.
     pub fn load(dir: &Path, name: &str) -> Result<Credentials, CertError> {
-        let make = format!("`beam cert client {name}`, or `beam cert node {name}` for a node");
-        let mut certificates = files::read_certificates(&dir.join(format!("{name}.pem")), &make)?;
-        let key = files::read_key(&dir.join(format!("{name}.key")), &make)?;
-        let roots = files::read_certificates(&dir.join(CA_PEM), "`beam cert ca`")?;
+        let layout = Layout::find(dir, name)?;
+        let read = || Credentials::read(dir, &layout, &layout::make(name));
+        match read() {
+            // Kubernetes may have switched both files after the first one was read.
+            Err(CertError::KeyMismatch { .. }) => read(),
+            read => read,
+        }
+    }
+
+    /// `make` is the command that creates missing files, for errors.
+    pub(crate) fn read(dir: &Path, layout: &Layout, make: &str) -> Result<Credentials, CertError> {
+        let chain = files::read_certificates(&dir.join(&layout.certificate), make)?;
+        let key = files::read_key(&dir.join(&layout.key), make)?;
+        let roots = layout.roots(dir)?;
         let revocations = Revocations::load(dir)?;
-        Ok(Credentials { revocations, ..Self::new(name.into(), roots, certificates.swap_remove(0), key)? })
+        Ok(Credentials { revocations, ..Self::new(layout.clone(), roots, chain, key)? })
+    }
+
+    /// Takes the renewal of its key if that is newer, unless only the present certificate is valid.
+    pub(crate) fn renewed(self, env: &Env, renewals: &Renewals) -> Credentials {
+        let newer = renewals.find(&self.identity, &self.parsed.public_key).and_then(|certificate| {
+            let parsed = Certificate::read(certificate, "the renewal").ok()?;
+            let is_newer = self.parsed.issuer == Issuer::Beam && parsed.not_before > self.parsed.not_before;
+            is_newer.then(|| Credentials { chain: vec![certificate.clone()], parsed, ..self.clone() })
+        });
+        newer.filter(|newer| newer.tls(env).is_ok() || self.tls(env).is_err()).unwrap_or(self)
     }
 
     /// Writes `NAME.pem` and `NAME.key` to a directory, replacing existing ones, and `ca.pem` if it does not exist.
@@ -85,9 +91,9 @@ impl Credentials {
     /// If a file cannot be written.
     pub fn save(&self, dir: &Path) -> Result<(), CertError> {
         // A node that reads in between finds a mismatch, and reads again later.
-        files::write(&dir.join(format!("{}.key", self.file)), &files::key_pem(&self.key), Readers::Owner)?;
-        let certificate = files::certificate_pem(&self.certificate);
-        files::write(&dir.join(format!("{}.pem", self.file)), &certificate, Readers::Everybody)?;
+        files::write(&dir.join(&self.layout.key), &files::key_pem(&self.key), Readers::Owner)?;
+        let chain: String = self.chain.iter().map(files::certificate_pem).collect();
+        files::write(&dir.join(&self.layout.certificate), &chain, Readers::Everybody)?;
         let roots = dir.join(CA_PEM);
         if !roots.exists() {
             let all: String = self.roots.iter().map(files::certificate_pem).collect();
@@ -102,21 +108,18 @@ impl Credentials {
     /// If the certificate is expired, not valid yet, or not signed by a trusted root, so that peers would reject it.
     pub fn tls(&self, env: &Env) -> Result<Tls, CertError> {
         let (crypto, clock) = (env.crypto(), env.time_provider());
-        let verifier = Verifier::new(&self.roots, self.identity.cluster().clone(), &self.revocations, &crypto)?;
-        let usage = match self.identity {
-            Identity::Node { .. } => Usage::Node,
-            Identity::Client { .. } => Usage::Caller,
-        };
-        verifier.check(&self.certificate, &[], env.unix_time(), usage)?;
+        let verifier = self.verifier(env)?;
+        verifier.check_own(&self.chain[0], &self.chain[1..], env.unix_time())?;
 
         let verifier = Arc::new(verifier);
         let (again, env) = (verifier.clone(), env.clone());
-        let check = Arc::new(move |certificate: &CertificateDer<'_>, dialled: bool| {
+        let check = Arc::new(move |chain: &CertificateDer<'_>, dialled: bool| {
             let usage = if dialled { Usage::Node } else { Usage::Caller };
-            again.check(certificate, &[], env.unix_time(), usage).map(drop).map_err(|e| e.to_string())
+            let (certificate, intermediates) = split_chain(chain);
+            again.check(&certificate, &intermediates, env.unix_time(), usage).map(drop).map_err(|e| e.to_string())
         });
-        let chain = || vec![self.certificate.clone()];
-        let key = || PrivateKeyDer::Pkcs8(self.key.clone_key());
+        let chain = || self.chain.clone();
+        let key = || self.key.clone_key();
         let mut client = ClientConfig::builder_with_details(crypto.clone(), clock.clone())
             .with_protocol_versions(&[&TLS13])?
             .dangerous()
@@ -143,10 +146,16 @@ impl Credentials {
             client: Arc::new(client),
             server,
             identity: self.identity.clone(),
-            not_before: self.not_before,
-            not_after: self.not_after,
+            not_before: self.parsed.not_before,
+            not_after: self.parsed.not_after,
             check,
         })
+    }
+
+    /// Accepts the certificates of its peers.
+    pub(crate) fn verifier(&self, env: &Env) -> Result<Verifier, CertError> {
+        let verifier = Verifier::new(&self.roots, self.identity.cluster().clone(), &self.revocations, &env.crypto())?;
+        Ok(verifier.for_peers_of(self.parsed.clone()))
     }
 
     /// Adds revocations that a trusted authority has signed, and ignores others. Returns whether any was new. They apply to the
@@ -171,23 +180,48 @@ impl Credentials {
 
     /// The start of the validity, in Unix time.
     pub fn not_before(&self) -> Duration {
-        self.not_before
+        self.parsed.not_before
     }
 
     /// The end of the validity, in Unix time.
     pub fn not_after(&self) -> Duration {
-        self.not_after
+        self.parsed.not_after
     }
 
-    /// When the last of the trusted root certificates expires, in Unix time. A malformed one does not count.
+    /// Who has signed the certificate.
+    pub fn issuer(&self) -> Issuer {
+        self.parsed.issuer
+    }
+
+    /// When the last of the trusted root certificates expires, in Unix time. Only those of the same [`Issuer`] count.
     pub fn authority_expiry(&self) -> Duration {
+        self.last_root().map(|root| root.not_after).unwrap_or_default()
+    }
+
+    /// The expiry of the authority that an operator must watch, in Unix time. Other authorities may have short lives and renew
+    /// themselves, so their root or intermediate counts only when its renewal is overdue.
+    pub fn watched_authority_expiry(&self, now: Duration) -> Option<Duration> {
+        if self.issuer() == Issuer::Beam {
+            return Some(self.authority_expiry());
+        }
+        let intermediates = self.chain[1..].iter().filter_map(|der| Certificate::read(der, "an intermediate").ok());
+        let overdue = intermediates.chain(self.last_root()).filter(|authority| authority.validity().is_overdue(now));
+        overdue.map(|authority| authority.not_after).min()
+    }
+
+    fn last_root(&self) -> Option<Certificate> {
         let roots = self.roots.iter().filter_map(|root| Certificate::read(root, CA_PEM).ok());
-        roots.map(|root| root.not_after).max().unwrap_or_default()
+        roots.filter(|root| root.issuer == self.issuer()).max_by_key(|root| root.not_after)
     }
 
     /// The certificate.
     pub fn certificate(&self) -> &CertificateDer<'static> {
-        &self.certificate
+        &self.chain[0]
+    }
+
+    /// The certificate, then its intermediates.
+    pub fn chain(&self) -> &[CertificateDer<'static>] {
+        &self.chain
     }
 
     /// The trusted root certificates.

@@ -2,7 +2,7 @@
 
 use crate::CertError;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -19,29 +19,42 @@ pub(crate) enum Readers {
 
 /// Reads all certificates of a file, at least one.
 pub(crate) fn read_certificates(path: &Path, make: &str) -> Result<Vec<CertificateDer<'static>>, CertError> {
-    let bytes = read(path, make)?;
-    let malformed = |why: String| CertError::malformed(path.display().to_string(), why);
-    let certificates = CertificateDer::pem_slice_iter(&bytes)
-        .collect::<Result<Vec<_>, _>>()
-        .map_err(|e| malformed(format!("{e:?}")))?;
+    let certificates = read_all_certificates(path, make)?;
     match certificates.is_empty() {
-        true => Err(malformed("it contains no CERTIFICATE".into())),
+        true => Err(CertError::malformed(path.display().to_string(), "it contains no CERTIFICATE")),
         false => Ok(certificates),
     }
 }
 
-/// Reads the private key of a file.
-pub(crate) fn read_key(path: &Path, make: &str) -> Result<PrivatePkcs8KeyDer<'static>, CertError> {
-    let bytes = read(path, make)?;
-    PrivatePkcs8KeyDer::from_pem_slice(&bytes)
-        .map_err(|e| CertError::malformed(path.display().to_string(), format!("it contains no PRIVATE KEY ({e:?})")))
+/// As [`read_certificates`], for a file that may have none.
+pub(crate) fn read_all_certificates(path: &Path, make: &str) -> Result<Vec<CertificateDer<'static>>, CertError> {
+    let text = read(path, make)?;
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    certificates.map_err(|e| CertError::malformed(path.display().to_string(), format!("{e:?}")))
 }
 
-fn read(path: &Path, make: &str) -> Result<Vec<u8>, CertError> {
-    fs::read(path).map_err(|source| match source.kind() {
+/// Reads the private key of a file, in PKCS #8, SEC 1 or PKCS #1.
+pub(crate) fn read_key(path: &Path, make: &str) -> Result<PrivateKeyDer<'static>, CertError> {
+    let text = read(path, make)?;
+    let malformed = |why: String| CertError::malformed(path.display().to_string(), why);
+    if text.contains("BEGIN ENCRYPTED PRIVATE KEY") || text.contains("Proc-Type: 4,ENCRYPTED") {
+        return Err(malformed("it is encrypted: remove its passphrase with `openssl pkey`".into()));
+    }
+    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|e| malformed(format!("it contains no PRIVATE KEY ({e:?})")))
+}
+
+/// Reads the text of a PEM file. PEM is ASCII, so dropping all other bytes removes byte order marks, and decodes UTF-16.
+fn read(path: &Path, make: &str) -> Result<String, CertError> {
+    let bytes = fs::read(path).map_err(|source| match source.kind() {
         io::ErrorKind::NotFound => CertError::Missing { path: path.into(), make: make.into() },
         _ => CertError::Unreadable { path: path.into(), source },
-    })
+    })?;
+    let is_der = matches!(bytes[..], [0x30, 0x81 | 0x82, ..]);
+    if is_der {
+        let why = "it is in DER, not in PEM: convert it with `openssl x509 -inform der`, or `openssl pkey` for a key";
+        return Err(CertError::malformed(path.display().to_string(), why));
+    }
+    Ok(bytes.into_iter().filter(|byte| byte.is_ascii() && *byte != 0).map(char::from).collect())
 }
 
 /// Writes a file atomically, because a running node may read it at any time.
@@ -87,12 +100,17 @@ pub(crate) fn certificate_pem(certificate: &CertificateDer<'_>) -> String {
 }
 
 /// Encodes a private key as PEM.
-pub(crate) fn key_pem(key: &PrivatePkcs8KeyDer<'_>) -> String {
-    encode("PRIVATE KEY", key.secret_pkcs8_der())
+pub(crate) fn key_pem(key: &PrivateKeyDer<'_>) -> String {
+    let label = match key {
+        PrivateKeyDer::Pkcs1(_) => "RSA PRIVATE KEY",
+        PrivateKeyDer::Sec1(_) => "EC PRIVATE KEY",
+        _ => "PRIVATE KEY",
+    };
+    encode(label, key.secret_der())
 }
 
 /// PEM encoding (RFC 7468).
-fn encode(label: &str, der: &[u8]) -> String {
+pub(crate) fn encode(label: &str, der: &[u8]) -> String {
     let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
     pem::encode_config(&pem::Pem::new(label, der), config)
 }

@@ -1,11 +1,13 @@
 //! Lists the certificates in a directory, and checks whether they are usable.
 
 use crate::authority::cluster_of_root;
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Issuer};
 use crate::error::utc;
 use crate::files::{self, CA_PEM};
-use crate::verify::{Usage, Verifier};
-use crate::{CertError, Credentials, Revocations};
+use crate::layout::{self, CA_CRT, Layout};
+use crate::source::renewals_file;
+use crate::verify::Verifier;
+use crate::{CertError, Credentials, Renewals, Revocations, serial};
 use beam_wire::env::Env;
 use beam_wire::{Identity, Name};
 use rustls::pki_types::CertificateDer;
@@ -15,12 +17,14 @@ use std::time::Duration;
 /// A certificate, and whether it is usable.
 #[derive(Debug)]
 pub struct CertificateReport {
-    /// Its file name.
+    /// Its file, relative to the directory. A stored renewal has its whole path.
     pub file: String,
-    /// The SPIFFE URI of its identity; for a certificate authority, that of the cluster.
+    /// The SPIFFE URI of its identity; for Beam's certificate authority, that of the cluster. Without a URI, its subject.
     pub names: String,
-    /// Whether it is the root certificate of a certificate authority.
+    /// Whether it is the root or an intermediate certificate of a certificate authority.
     pub is_authority: bool,
+    /// Who has signed it.
+    pub issuer: Issuer,
     /// Its serial number, in hexadecimal digits.
     pub serial: String,
     /// The start of its validity, in Unix time.
@@ -29,6 +33,8 @@ pub struct CertificateReport {
     pub not_after: Duration,
     /// Whether it is currently usable, with its key and the root certificates in `ca.pem`.
     pub usable: Result<(), CertError>,
+    /// The certificate, in DER.
+    pub der: Vec<u8>,
 }
 
 impl CertificateReport {
@@ -36,44 +42,80 @@ impl CertificateReport {
     pub fn valid(&self) -> (String, String) {
         (utc(self.not_before), utc(self.not_after))
     }
+
+    /// Whether [`Authority::renew`](crate::Authority::renew) has made it.
+    pub fn is_renewal(&self) -> bool {
+        self.issuer == Issuer::Beam && serial::first_issued(&self.serial).is_some()
+    }
+
+    fn new(file: &str, der: &CertificateDer<'_>, usable: Result<(), CertError>) -> Result<Self, CertError> {
+        let read = Certificate::read(der, file)?;
+        Ok(CertificateReport {
+            file: file.to_owned(),
+            names: if read.uris.is_empty() { read.subject } else { read.uris.join(" ") },
+            is_authority: false,
+            issuer: read.issuer,
+            serial: read.serial,
+            not_before: read.not_before,
+            not_after: read.not_after,
+            usable,
+            der: der.to_vec(),
+        })
+    }
+
+    fn of_authority(env: &Env, file: &str, der: &CertificateDer<'_>) -> Result<Self, CertError> {
+        let usable = authority(env, &Certificate::read(der, file)?, file);
+        Ok(CertificateReport { is_authority: true, ..CertificateReport::new(file, der, usable)? })
+    }
 }
 
-/// Inspects all `*.pem` files of a directory: `ca.pem` first, then by name.
+/// Inspects all certificates of a directory: the roots first, then `*.pem` by name, then the files of Secrets.
 ///
 /// # Errors
 /// If the directory cannot be read, or a file is not a certificate.
 pub fn inspect(env: &Env, dir: &Path) -> Result<Vec<CertificateReport>, CertError> {
-    let unreadable = |source| CertError::Unreadable { path: dir.into(), source };
-    let mut files = Vec::new();
-    for entry in std::fs::read_dir(dir).map_err(unreadable)? {
-        let file = entry.map_err(unreadable)?.file_name();
-        if let Some(stem) = file.to_str().and_then(|file| file.strip_suffix(".pem")) {
-            files.push(stem.to_owned());
+    inspect_renewed(env, dir, None)
+}
+
+/// As [`inspect`]. A certificate whose owner uses a renewal from the directory `state` is replaced by that.
+///
+/// # Errors
+/// As [`inspect`].
+pub fn inspect_renewed(env: &Env, dir: &Path, state: Option<&Path>) -> Result<Vec<CertificateReport>, CertError> {
+    let mut layouts: Vec<Layout> = pem_names(dir)?.iter().map(|name| Layout::of_beam(name)).collect();
+    let secrets = layout::secrets(dir);
+    layouts.extend(secrets.iter().map(|folder| Layout::of_secret(folder)));
+
+    let mut root_files = vec![CA_PEM.to_owned(), CA_CRT.to_owned()];
+    root_files.extend(secrets.iter().filter(|folder| !folder.is_empty()).map(|folder| format!("{folder}{CA_CRT}")));
+    let mut found = Vec::new();
+    for file in root_files.iter().filter(|file| layout::has_content(&dir.join(file))) {
+        for root in files::read_certificates(&dir.join(file), "`beam cert ca`")? {
+            found.push(CertificateReport::of_authority(env, file, &root)?);
         }
     }
-    files.sort_by_key(|stem| (format!("{stem}.pem") != CA_PEM, stem.clone()));
-    let mut found = Vec::new();
-    for stem in files {
-        let file = format!("{stem}.pem");
-        let certificates = files::read_certificates(&dir.join(&file), "`beam cert`")?;
-        for der in certificates {
-            let read = Certificate::read(&der, &file)?;
-            let usable = match file == CA_PEM {
-                true => authority(env, &read, &file),
-                false => leaf(env, dir, &stem, &der),
-            };
-            found.push(CertificateReport {
-                names: read.uris.join(" "),
-                is_authority: file == CA_PEM,
-                serial: read.serial,
-                not_before: read.not_before,
-                not_after: read.not_after,
-                usable,
-                file: file.clone(),
-            });
+
+    for layout in &layouts {
+        let chain = files::read_certificates(&dir.join(&layout.certificate), "`beam cert`")?;
+        found.push(leaf(env, dir, state, layout, &chain)?);
+        for intermediate in &chain[1..] {
+            found.push(CertificateReport::of_authority(env, &layout.certificate, intermediate)?);
         }
     }
     Ok(found)
+}
+
+/// The names of the files `NAME.pem`, except `ca.pem`, in order.
+fn pem_names(dir: &Path) -> Result<Vec<String>, CertError> {
+    let unreadable = |source| CertError::Unreadable { path: dir.into(), source };
+    let mut names = Vec::new();
+    for entry in std::fs::read_dir(dir).map_err(unreadable)? {
+        let file = entry.map_err(unreadable)?.file_name();
+        let name = file.to_str().filter(|file| *file != CA_PEM).and_then(|file| file.strip_suffix(".pem"));
+        names.extend(name.map(str::to_owned));
+    }
+    names.sort();
+    Ok(names)
 }
 
 /// The identity in `NAME.pem` of a directory; none if there is no such file.
@@ -93,31 +135,49 @@ pub fn identity_in(dir: &Path, name: &Name) -> Result<Option<Identity>, CertErro
 }
 
 fn authority(env: &Env, root: &Certificate, file: &str) -> Result<(), CertError> {
-    let who = cluster_of_root(root, file).map(|cluster| format!("the certificate authority of {cluster}"))?;
+    let name = match root.issuer {
+        Issuer::Beam => cluster_of_root(root, file)?.to_string(),
+        Issuer::Outside => root.subject.clone(),
+    };
     match env.unix_time() > root.not_after {
-        true => Err(CertError::Expired { who, since: root.not_after }),
+        true => Err(CertError::Expired { who: format!("the certificate authority of {name}"), since: root.not_after }),
         false => Ok(()),
     }
 }
 
-fn leaf(env: &Env, dir: &Path, stem: &str, der: &CertificateDer<'_>) -> Result<(), CertError> {
-    match Credentials::load(dir, stem) {
-        Ok(credentials) => credentials.tls(env).map(drop),
+fn leaf(
+    env: &Env,
+    dir: &Path,
+    state: Option<&Path>,
+    layout: &Layout,
+    chain: &[CertificateDer<'static>],
+) -> Result<CertificateReport, CertError> {
+    let of_file = |usable| CertificateReport::new(&layout.certificate, &chain[0], usable);
+    let copied = match Credentials::read(dir, layout, "`beam cert`") {
+        Ok(credentials) => credentials,
         // Without the key, only the certificate is checked: some directories collect certificates of other machines.
-        Err(CertError::Missing { path, .. }) if path.extension().is_some_and(|kind| kind == "key") => {
-            let file = format!("{stem}.pem");
-            let identity = Certificate::read(der, &file)?.identity(&file)?;
-            let roots = files::read_certificates(&dir.join(CA_PEM), "`beam cert ca`")?;
-            let usage = match identity {
-                Identity::Node { .. } => Usage::Node,
-                Identity::Client { .. } => Usage::Caller,
-            };
-            let revocations = Revocations::load(dir)?;
-            let verifier = Verifier::new(&roots, identity.cluster().clone(), &revocations, &env.crypto())?;
-            verifier.check(der, &[], env.unix_time(), usage).map(drop)
+        Err(CertError::Missing { path, .. }) if path == dir.join(&layout.key) => {
+            return of_file(check_without_key(env, dir, layout, chain));
         }
-        Err(e) => Err(e),
+        Err(error) => return of_file(Err(error)),
+    };
+
+    if let Some(state) = state {
+        let name = layout.certificate.strip_suffix(".pem").unwrap_or(copied.identity().name().as_str());
+        let stored = renewals_file(state, name);
+        let used = copied.clone().renewed(env, &Renewals::load(&stored)?);
+        if used.certificate() != copied.certificate() {
+            return CertificateReport::new(&stored.display().to_string(), used.certificate(), used.tls(env).map(drop));
+        }
     }
+    of_file(copied.tls(env).map(drop))
+}
+
+fn check_without_key(env: &Env, dir: &Path, layout: &Layout, chain: &[CertificateDer<'_>]) -> Result<(), CertError> {
+    let file = &layout.certificate;
+    let cluster = Certificate::read(&chain[0], file)?.identity(file)?.cluster().clone();
+    let verifier = Verifier::new(&layout.roots(dir)?, cluster, &Revocations::load(dir)?, &env.crypto())?;
+    verifier.check_own(&chain[0], &chain[1..], env.unix_time()).map(drop)
 }
 
 /// The old name of [`CertificateReport`].

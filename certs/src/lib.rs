@@ -12,10 +12,14 @@
 //! revoked.txt   revoked certificates, if there are any
 //! ```
 //!
+//! Certificates of another authority work as well, with other kinds of keys, with intermediates, and under the file names of
+//! cert-manager. [`Request`] asks for one. Beam's own are renewed through the cluster: see [`Renewals`] and [`CredentialFiles`].
+//!
 //! Guarantees:
 //! - TLS 1.3 only. Both sides present a certificate, which is verified for every connection: there is no session resumption.
 //! - The certificate of a peer is currently valid, signed by a trusted root for this usage, and has exactly one identity, of the
 //!   same cluster. The side that connects also checks that it is the expected node. Host names and addresses are not checked.
+//! - If both certificates are of another authority, they have the same trust domain.
 //! - It was not revoked. That, and the roots, are checked again for open connections when they change.
 //! - Private keys are only readable by their owner.
 //! - Random numbers and time come from a [`beam_wire::env::Env`], so that certificates in a simulation are reproducible.
@@ -41,24 +45,35 @@ mod certificate;
 mod credentials;
 mod ensure;
 mod error;
+mod fetch;
 mod files;
 mod inspect;
+mod key;
+mod layout;
 mod place;
 mod reload;
+mod renewals;
+mod request;
 mod revocations;
+mod serial;
+mod source;
 #[cfg(test)]
 mod tests;
 mod validity;
 mod verify;
 
 pub use authority::Authority;
+pub use certificate::Issuer;
 pub use credentials::Credentials;
 pub use ensure::ensure;
 pub use error::CertError;
-pub use inspect::{CertificateReport, identity_in, inspect};
+pub use inspect::{CertificateReport, identity_in, inspect, inspect_renewed};
 pub use place::directory_for;
 pub use reload::{RELOAD_INTERVAL, keep_current, watch, watch_credentials};
+pub use renewals::{RENEWALS_PER_CALL, Renewals};
+pub use request::{Request, TrustDomain};
 pub use revocations::{Revocation, Revocations, Revoked, serial_number};
+pub use source::CredentialFiles;
 pub use validity::{ROLL_AUTHORITY, Validity, authority_days_left};
 
 #[allow(deprecated, reason = "released programs use the old names")]

@@ -1,9 +1,10 @@
 //! Where the certificates of a cluster are, if no directory is given.
 
 use crate::files::CA_PEM;
+use crate::layout::{CA_CRT, secrets};
 use std::path::{Path, PathBuf};
 
-/// The directory of the certificates that belong to a topology file: the first of `names` that has `ca.pem`, beside that file or in
+/// The directory of the certificates that belong to a topology file: the first of `names` that has certificates, beside that file or in
 /// the current directory. Without any, the first name in the current directory.
 ///
 /// Certificates in the current directory come first, unless a `topology.toml` there shows that they are of another cluster.
@@ -16,7 +17,8 @@ fn directory_from(current: &Path, topology: &Path, names: &[&str]) -> PathBuf {
     let has_own_cluster = current.join("topology.toml").exists();
     let folders = if has_own_cluster { [beside, current] } else { [current, beside] };
     let mut candidates = folders.into_iter().flat_map(|folder| names.iter().map(move |name| folder.join(name)));
-    let found = candidates.find(|directory| directory.join(CA_PEM).exists());
+    let has_roots = |directory: &Path| [CA_PEM, CA_CRT].iter().any(|file| directory.join(file).exists());
+    let found = candidates.find(|directory| has_roots(directory) || !secrets(directory).is_empty());
     found.unwrap_or_else(|| current.join(names.first().unwrap_or(&"")))
 }
 

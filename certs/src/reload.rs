@@ -1,7 +1,8 @@
 //! Reloads certificates while a node runs. Certificates are short-lived, and are replaced in place.
 
+use crate::certificate::Certificate;
 use crate::error::utc;
-use crate::{CertError, Credentials, Validity};
+use crate::{CertError, CredentialFiles, Credentials};
 use beam_wire::env::Env;
 use beam_wire::quic::{Endpoint, Tls};
 use std::path::PathBuf;
@@ -11,10 +12,79 @@ use std::time::Duration;
 pub const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 
 /// How often the files are checked when the certificate in use has expired, or is about to.
-const URGENT_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const URGENT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Returns a future that gives an endpoint each new certificate, root and revocation of the credentials `name` in the
-/// directory `dir`, without end. It logs files that cannot be used, and once a day that a renewal is overdue.
+impl CredentialFiles {
+    /// Returns a future that gives an endpoint each new certificate, root and revocation, without end. It logs files that cannot
+    /// be used, and once a day that a renewal is overdue.
+    ///
+    /// # Errors
+    /// If the files are missing or invalid now.
+    pub fn keep_current(
+        self,
+        env: &Env,
+        endpoint: Endpoint,
+    ) -> Result<impl Future<Output = ()> + Send + use<>, CertError> {
+        let current = self.load(env)?;
+        let what = format!("the certificate of {} in {}", self.name, self.certs.display());
+        let env = env.clone();
+        Ok(async move {
+            let install = |found: Result<Credentials, CertError>| {
+                let found = found.and_then(|credentials| credentials.tls(&env)).map_err(|error| error.to_string());
+                match found.and_then(|tls| endpoint.set_tls(tls).map_err(|error| error.to_string())) {
+                    Ok(()) => tracing::info!("{what} and the roots are reloaded"),
+                    Err(why) => tracing::warn!("{what} is not reloaded, and the old one stays in use: {why}"),
+                }
+            };
+            // The certificate may have been renewed since the endpoint was opened.
+            if current.not_after() > endpoint.tls().not_after {
+                install(Ok(current.clone()));
+            }
+            tokio::select! { biased;
+                () = self.watch(env.clone(), current, install) => {}
+                () = warn_of_expiry(&env, &endpoint, &what) => {}
+            }
+        })
+    }
+
+    /// Watches the files, without end. Calls `found` whenever the certificate, key, root certificates or revocations change. Errors
+    /// are also passed to `found`, each once, for logging; keep the old credentials then.
+    pub async fn watch(
+        self,
+        env: Env,
+        current: Credentials,
+        mut found: impl FnMut(Result<Credentials, CertError>) + Send,
+    ) {
+        let content = |of: &Credentials| (of.chain().to_vec(), of.roots().to_vec(), of.revocations().clone());
+        let (mut used, mut reported) = (content(&current), String::new());
+        let mut expiry = current.not_after();
+        let mut stored = self.stored.version();
+        loop {
+            let left = expiry.saturating_sub(env.unix_time());
+            tokio::select! { biased;
+                () = self.stored.changed_since(stored) => stored = self.stored.version(),
+                () = env.sleep((left / 4).clamp(URGENT_INTERVAL, RELOAD_INTERVAL)) => {}
+            }
+            let (files, reader) = (self.clone(), env.clone());
+            match env.blocking(move || files.load(&reader)).await {
+                Ok(read) if content(&read) == used => reported.clear(),
+                // Invalid files are reported once, and read again later: others may still be on their way.
+                Ok(read) => match read.tls(&env) {
+                    Ok(_) => {
+                        used = content(&read);
+                        expiry = read.not_after();
+                        reported.clear();
+                        found(Ok(read));
+                    }
+                    Err(e) => report(e, &mut reported, &mut found),
+                },
+                Err(e) => report(e, &mut reported, &mut found),
+            }
+        }
+    }
+}
+
+/// [`CredentialFiles::keep_current`] for the credentials `name` in the directory `dir`.
 ///
 /// # Errors
 /// If the files are missing or invalid now.
@@ -24,40 +94,19 @@ pub fn keep_current(
     name: &str,
     endpoint: Endpoint,
 ) -> Result<impl Future<Output = ()> + Send + use<>, CertError> {
-    let current = Credentials::load(&dir, name)?;
-    let file = dir.join(format!("{name}.pem")).display().to_string();
-    let name = name.to_owned();
-    let env = env.clone();
-    Ok(async move {
-        let install = |found: Result<Tls, CertError>| {
-            let found = found.map_err(|error| error.to_string());
-            match found.and_then(|tls| endpoint.set_tls(tls).map_err(|error| error.to_string())) {
-                Ok(()) => tracing::info!("{file} and ca.pem are reloaded"),
-                Err(why) => tracing::warn!("{file} is not reloaded, and the old certificate stays in use: {why}"),
-            }
-        };
-        // The certificate may have been renewed since the endpoint was opened.
-        if current.not_after() > endpoint.tls().not_after {
-            install(current.tls(&env));
-        }
-        tokio::select! { biased;
-            () = watch(env.clone(), dir, name, current, install) => {}
-            () = warn_of_expiry(&env, &endpoint, &file) => {}
-        }
-    })
+    CredentialFiles::new(dir, name, None).keep_current(env, endpoint)
 }
 
-async fn warn_of_expiry(env: &Env, endpoint: &Endpoint, file: &str) {
+async fn warn_of_expiry(env: &Env, endpoint: &Endpoint, what: &str) {
     let mut reported = None;
     loop {
         env.sleep(RELOAD_INTERVAL).await;
-        let Tls { not_before, not_after, .. } = endpoint.tls();
-        let validity = Validity { not_before, not_after };
+        let Some(own) = Certificate::of_tls(&endpoint.tls()) else { continue };
+        let validity = own.validity();
         let now = env.unix_time();
         let days = validity.days_left(now);
         if validity.is_overdue(now) && reported.replace(days) != Some(days) {
-            let end = utc(not_after);
-            tracing::warn!("{file} is valid only until {end}: run `beam cert renew`, and copy the new files here");
+            tracing::warn!("{what} is valid only until {}: {}", utc(own.not_after), own.issuer.how_to_renew());
         }
     }
 }
@@ -85,30 +134,9 @@ pub async fn watch_credentials(
     dir: PathBuf,
     name: String,
     current: Credentials,
-    mut found: impl FnMut(Result<Credentials, CertError>) + Send,
+    found: impl FnMut(Result<Credentials, CertError>) + Send,
 ) {
-    let files = |of: &Credentials| (of.certificate().clone(), of.roots().to_vec(), of.revocations().clone());
-    let (mut used, mut reported) = (files(&current), String::new());
-    let mut expiry = current.not_after();
-    loop {
-        let left = expiry.saturating_sub(env.unix_time());
-        env.sleep((left / 4).clamp(URGENT_INTERVAL, RELOAD_INTERVAL)).await;
-        let (from, of) = (dir.clone(), name.clone());
-        match env.blocking(move || Credentials::load(&from, &of)).await {
-            Ok(read) if files(&read) == used => reported.clear(),
-            // Invalid files are reported once, and read again later: others may still be on their way.
-            Ok(read) => match read.tls(&env) {
-                Ok(_) => {
-                    used = files(&read);
-                    expiry = read.not_after();
-                    reported.clear();
-                    found(Ok(read));
-                }
-                Err(e) => report(e, &mut reported, &mut found),
-            },
-            Err(e) => report(e, &mut reported, &mut found),
-        }
-    }
+    CredentialFiles::new(dir, &name, None).watch(env, current, found).await
 }
 
 fn report(e: CertError, reported: &mut String, found: &mut impl FnMut(Result<Credentials, CertError>)) {

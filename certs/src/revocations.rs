@@ -10,11 +10,12 @@
 //!
 //! A name revokes all certificates for that name that were issued until then (in Unix seconds), also those of which no copy is
 //! left. Later ones are valid, so a node or client whose key was stolen keeps its name. A serial number revokes one certificate.
+//! Both also revoke all other certificates for the same keys: see `serial.rs`.
 
 use crate::authority::key_pair;
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Issuer};
 use crate::files::{self, Readers};
-use crate::{Authority, CertError};
+use crate::{Authority, CertError, serial};
 use beam_wire::env::Env;
 use beam_wire::{Identity, Name};
 use rcgen::SigningKey;
@@ -35,7 +36,7 @@ const FIRST_LINE: &str = "# Revoked certificates. Written by `beam cert revoke`.
 pub enum Revoked {
     /// All certificates that were issued to a node or client until then.
     Name(Name),
-    /// One certificate, by its serial number in hexadecimal digits.
+    /// One certificate and the other ones for its key, by its serial number in hexadecimal digits.
     Serial(String),
 }
 
@@ -128,8 +129,11 @@ impl Revocations {
     /// When a certificate was revoked, in Unix seconds; none if it was not. The signatures must have been checked.
     pub(crate) fn find(&self, certificate: &Certificate, identity: &Identity) -> Option<u64> {
         let applies = |one: &&Revocation| match &one.what {
-            Revoked::Name(name) => name == identity.name() && certificate.issued().as_secs() <= one.at,
-            Revoked::Serial(serial) => *serial == certificate.serial,
+            Revoked::Name(name) => name == identity.name() && certificate.first_issued().as_secs() <= one.at,
+            Revoked::Serial(revoked) => match certificate.issuer {
+                Issuer::Beam => serial::are_of_one_key(revoked, &certificate.serial),
+                Issuer::Outside => revoked.trim_start_matches('0') == certificate.serial.trim_start_matches('0'),
+            },
         };
         self.all.iter().find(applies).map(|one| one.at)
     }
@@ -221,7 +225,7 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     })
 }
 
-fn unhex(text: &str) -> Option<Vec<u8>> {
+pub(crate) fn unhex(text: &str) -> Option<Vec<u8>> {
     let pair = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     if text.len().is_multiple_of(2) { text.as_bytes().chunks(2).map(pair).collect() } else { None }
 }

@@ -1,7 +1,9 @@
 //! When a certificate should be renewed.
 
 use crate::authority::BACKDATED;
-use crate::{CertificateReport, Credentials};
+use crate::certificate::{Certificate, split_chain};
+use crate::{CertificateReport, Credentials, Issuer};
+use beam_wire::quic::{Peer, Tls};
 use std::time::Duration;
 
 /// A certificate authority should be replaced in its last 180 days. That leaves 90 days until it can no longer issue
@@ -19,19 +21,47 @@ pub fn authority_days_left(expiry: Duration, now: Duration) -> Option<u64> {
     Some(expiry.saturating_sub(now).as_secs() / SECONDS_PER_DAY).filter(|days| *days < AUTHORITY_WARNING_DAYS)
 }
 
-/// The time in which a certificate is valid, in Unix time.
+/// The time that decides when a certificate is renewed, in Unix time.
+///
+/// Beam's own certificates are overdue in the last third of their lifetime. cert-manager only begins to renew then, so those of
+/// other authorities are overdue in their last fifth. For them, the lifetime here is the last three fifths of the real one. Nodes
+/// report these two times, so that whoever reads a report applies one rule to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
-    /// The start, in the certificate: an hour before it was issued.
+    /// An hour before the lifetime starts. In Beam's own certificates, this is their start.
     pub not_before: Duration,
     /// The end.
     pub not_after: Duration,
 }
 
 impl Validity {
+    /// That of a certificate with these two times.
+    pub(crate) fn new(issuer: Issuer, not_before: Duration, not_after: Duration) -> Validity {
+        match issuer {
+            Issuer::Beam => Validity { not_before, not_after },
+            Issuer::Outside => {
+                let watched = not_after.saturating_sub(not_before) * 3 / 5;
+                Validity { not_before: not_after.saturating_sub(watched + BACKDATED), not_after }
+            }
+        }
+    }
+
     /// That of credentials.
     pub fn of(credentials: &Credentials) -> Validity {
-        Validity { not_before: credentials.not_before(), not_after: credentials.not_after() }
+        credentials.parsed.validity()
+    }
+
+    /// That of the certificate which an endpoint uses.
+    pub fn of_tls(tls: &Tls) -> Validity {
+        let issuer = Certificate::of_tls(tls).map_or(Issuer::Beam, |own| own.issuer);
+        Validity::new(issuer, tls.not_before, tls.not_after)
+    }
+
+    /// That of the certificate with which a peer has opened its connection.
+    pub fn of_peer(peer: &Peer) -> Validity {
+        let read = peer.certificate().and_then(|chain| Certificate::read(&split_chain(&chain).0, "it").ok());
+        let issuer = read.map_or(Issuer::Beam, |certificate| certificate.issuer);
+        Validity::new(issuer, peer.info().not_before, peer.info().not_after)
     }
 
     /// The lifetime that it was issued with.
@@ -62,7 +92,7 @@ impl Validity {
 
 impl From<&CertificateReport> for Validity {
     fn from(report: &CertificateReport) -> Validity {
-        Validity { not_before: report.not_before, not_after: report.not_after }
+        Validity::new(report.issuer, report.not_before, report.not_after)
     }
 }
 
@@ -82,5 +112,14 @@ mod tests {
         assert_eq!(state(160), (true, true));
         assert_eq!(state(191), (true, true));
         assert_eq!((validity.days_left(days(160)), validity.days_left(days(191))), (30, 0));
+    }
+
+    #[test]
+    fn another_authority_has_time_until_the_last_fifth() {
+        for unit in [days(1), Duration::from_secs(6)] {
+            let at = |hundredths: u32| days(1000) + unit * hundredths;
+            let validity = Validity::new(Issuer::Outside, at(0), at(100));
+            assert_eq!([67, 79, 80].map(|time| validity.is_overdue(at(time))), [false, false, true]);
+        }
     }
 }

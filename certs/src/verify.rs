@@ -1,6 +1,7 @@
 //! Verifies certificates.
 
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Issuer};
+use crate::error::utc;
 use crate::{CertError, Revocations};
 use beam_wire::{Identity, Name};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -31,6 +32,8 @@ pub(crate) struct Verifier {
     cluster: Name,
     revocations: Revocations,
     algorithms: WebPkiSupportedAlgorithms,
+    /// The certificate whose trust domain the peers must have.
+    own: Option<Certificate>,
 }
 
 impl Verifier {
@@ -44,7 +47,29 @@ impl Verifier {
         let anchor = |root| anchor_from_trusted_cert(root).map(|anchor| anchor.to_owned());
         let roots: Result<Vec<_>, _> = roots.iter().map(anchor).collect();
         let roots = roots.map_err(|e| CertError::malformed("a root certificate in ca.pem", e))?;
-        Ok(Verifier { roots, cluster, revocations, algorithms: crypto.signature_verification_algorithms })
+        Ok(Verifier { roots, cluster, revocations, algorithms: crypto.signature_verification_algorithms, own: None })
+    }
+
+    pub(crate) fn for_peers_of(self, own: Certificate) -> Verifier {
+        Verifier { own: Some(own), ..self }
+    }
+
+    /// Checks a certificate for all that its owner does with it. The errors are for that owner.
+    pub(crate) fn check_own(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: Duration,
+    ) -> Result<Identity, CertError> {
+        let check = |usage| self.check(certificate, intermediates, now, usage);
+        let checked = check(Usage::Caller).and_then(|identity| match identity {
+            Identity::Node { .. } => check(Usage::Node),
+            Identity::Client { .. } => Ok(identity),
+        });
+        checked.map_err(|error| match Certificate::read(certificate, "it") {
+            Ok(read) if read.issuer == Issuer::Outside => explain_chain(error, &read),
+            _ => error,
+        })
     }
 
     pub(crate) fn check(
@@ -74,7 +99,7 @@ impl Verifier {
                     CertError::NotYetValid { who: who.clone(), from: Duration::from_secs(not_before.as_secs()), now }
                 }
                 webpki::Error::UnknownIssuer => CertError::OtherAuthority { who: who.clone() },
-                other => CertError::Unusable { who: who.clone(), why: other.to_string() },
+                other => CertError::Unusable { who: who.clone(), why: explain(&other, usage) },
             })?;
 
         let what = format!("the certificate of {who}");
@@ -90,7 +115,18 @@ impl Verifier {
         if usage == Usage::Node && matches!(identity, Identity::Client { .. }) {
             return Err(CertError::NotANode { what });
         }
+        self.check_trust_domain(&read).map_err(|why| CertError::Unusable { who, why })?;
         Ok(identity)
+    }
+
+    /// Beam's own certificates have no trust domain. They fit any, so that a running cluster can change its authority.
+    fn check_trust_domain(&self, peer: &Certificate) -> Result<(), String> {
+        let Some(own) = &self.own else { return Ok(()) };
+        let (theirs, ours) = (peer.trust_domain(), own.trust_domain());
+        if theirs == ours || [own.issuer, peer.issuer].contains(&Issuer::Beam) {
+            return Ok(());
+        }
+        Err(format!("its trust domain is {}, expected {}", theirs.unwrap_or("none"), ours.unwrap_or("none")))
     }
 
     fn verify(
@@ -102,6 +138,41 @@ impl Verifier {
     ) -> Result<(), Error> {
         let now = Duration::from_secs(now.as_secs());
         self.check(certificate, intermediates, now, usage).map(drop).map_err(|e| tls_error(e, now))
+    }
+}
+
+/// The faults that are common with other authorities, in the words of their settings.
+fn explain(fault: &webpki::Error, usage: Usage) -> String {
+    match (fault, usage) {
+        (webpki::Error::RequiredEkuNotFoundContext(_), Usage::Node) => {
+            "its Extended Key Usage lacks serverAuth, which a node needs beside clientAuth".into()
+        }
+        (webpki::Error::RequiredEkuNotFoundContext(_), Usage::Caller) => {
+            "its Extended Key Usage lacks clientAuth, which nodes and clients need".into()
+        }
+        (webpki::Error::CaUsedAsEndEntity, _) => "it is that of a certificate authority: issue it with CA:FALSE".into(),
+        (webpki::Error::NameConstraintViolation, _) => {
+            "it violates a name constraint of its authority. Constraints on URIs are not supported".into()
+        }
+        (webpki::Error::UnsupportedSignatureAlgorithmContext(_), _) => {
+            "a signature in its chain has an unsupported algorithm: use SHA-256 or SHA-384".into()
+        }
+        (other, _) => other.to_string(),
+    }
+}
+
+/// Says so if the fault of a certificate of another authority may lie in its chain.
+fn explain_chain(error: CertError, certificate: &Certificate) -> CertError {
+    match error {
+        CertError::OtherAuthority { who } => {
+            let why = "no chain leads from it to a root in ca.pem or ca.crt. Append its intermediate certificates to its \
+                       file, or add its root";
+            CertError::Unusable { who, why: why.into() }
+        }
+        CertError::Expired { who, since } if since != certificate.not_after => {
+            CertError::Unusable { who, why: format!("an intermediate certificate expired at {}", utc(since)) }
+        }
+        other => other,
     }
 }
 
@@ -180,7 +251,7 @@ impl ServerCertVerifier for Verifier {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        vec![SignatureScheme::ED25519]
+        self.algorithms.supported_schemes()
     }
 }
 
@@ -217,7 +288,7 @@ impl ClientCertVerifier for Verifier {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        vec![SignatureScheme::ED25519]
+        self.algorithms.supported_schemes()
     }
 }
 

@@ -5,6 +5,7 @@ use crate::error::{ClientError, ConfigError};
 use crate::nodes::ApiNodes;
 use crate::pace::Pace;
 use crate::request::{Request, Requests};
+use beam_certs::CredentialFiles;
 use beam_wire::env::{Env, Task};
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
@@ -277,6 +278,18 @@ impl Client {
         let endpoint = self.inner.endpoint.clone();
         let watching = beam_certs::keep_current(env, directory.into(), name, endpoint).map_err(ConfigError::from)?;
         *lock(&self.inner.certificate) = Some(env.tasks().serve("client.certificate", watching));
+        Ok(())
+    }
+
+    /// As [`Client::watch_certificate`]. It also fetches the renewals that the cluster has, and stores them.
+    ///
+    /// # Errors
+    /// As [`Client::watch_certificate`].
+    #[doc(hidden)]
+    pub fn keep_renewed(&self, files: CredentialFiles) -> Result<(), ClientError> {
+        let Inner { env, peers, directory, certificate, .. } = self.inner();
+        let renewing = files.keep_renewed(env, peers.clone(), directory.clone()).map_err(ConfigError::from)?;
+        *lock(certificate) = Some(env.tasks().serve("client.certificate", renewing));
         Ok(())
     }
 

@@ -5,7 +5,7 @@
 use crate::client::lock;
 use crate::client::{Client, ClientOptions, DEFAULT_TIMEOUT};
 use crate::error::{ClientError, ConfigError};
-use beam_certs::Credentials;
+use beam_certs::CredentialFiles;
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
@@ -26,6 +26,8 @@ const TOPOLOGY: Setting = Setting { option: "--topology", variable: "BEAM_TOPOLO
 const CERTS: Setting = Setting { option: "--certs", variable: "BEAM_CERTS" };
 const CLIENT: Setting = Setting { option: "--client", variable: "BEAM_CLIENT" };
 const DATACENTER: Setting = Setting { option: "--datacenter", variable: "BEAM_DATACENTER" };
+/// Not an option of [`ClientBuilder::args`], because programs may have their own `--state`.
+const STATE_VARIABLE: &str = "BEAM_STATE";
 
 const DEFAULT_TOPOLOGY: &str = "topology.toml";
 /// Where `beam serve` and `beam dev` keep certificates, and where `beam cert` writes them.
@@ -39,6 +41,7 @@ const DEFAULT_CLIENT: &str = "admin";
 /// | [`topology`](ClientBuilder::topology) | `BEAM_TOPOLOGY` | `topology.toml` |
 /// | [`certs`](ClientBuilder::certs) | `BEAM_CERTS` | `beam-data/certs` or `certs`, beside the topology or in the current directory |
 /// | [`client`](ClientBuilder::client) | `BEAM_CLIENT` | `admin` |
+/// | [`state`](ClientBuilder::state) | `BEAM_STATE` | the directory of the certificates |
 /// | [`datacenter`](ClientBuilder::datacenter) | `BEAM_DATACENTER` | the first one in the topology |
 /// | [`timeout`](ClientBuilder::timeout) | | 30 s |
 ///
@@ -56,6 +59,7 @@ pub struct ClientBuilder {
     topology: Option<PathBuf>,
     certs: Option<PathBuf>,
     client: Option<String>,
+    state: Option<PathBuf>,
     datacenter: Option<String>,
     timeout: Option<Duration>,
 }
@@ -99,6 +103,12 @@ impl ClientBuilder {
     /// The name of the client. Its certificate is `NAME.pem`, and its key `NAME.key`.
     pub fn client(mut self, name: impl Into<String>) -> ClientBuilder {
         self.client = Some(name.into());
+        self
+    }
+
+    /// A writable directory, in which the client keeps the certificate that `beam cert renew --publish` has renewed for it.
+    pub fn state(mut self, directory: impl Into<PathBuf>) -> ClientBuilder {
+        self.state = Some(directory.into());
         self
     }
 
@@ -146,11 +156,11 @@ impl ClientBuilder {
     /// If a file is missing or invalid, or the datacenter unknown.
     pub fn load(&self) -> Result<ClientConfig, ConfigError> {
         let settings = self.with_environment();
-        let (certs, client) = settings.certificate();
+        let files = settings.certificate();
         let topology = read_topology(&settings.topology.unwrap_or_else(|| DEFAULT_TOPOLOGY.into()))?;
         let datacenter = settings.datacenter.map(|name| known_datacenter(&topology, &name)).transpose()?;
         let env = Env::real(resolver(&topology)?);
-        let tls = Credentials::load(&certs, &client).and_then(|credentials| credentials.tls(&env))?;
+        let tls = files.load(&env).and_then(|credentials| credentials.tls(&env))?;
         let options = ClientOptions::of(&topology, tls.clone()).timeout(settings.timeout.unwrap_or(DEFAULT_TIMEOUT));
         let options = datacenter.iter().fold(options, ClientOptions::prefer);
         Ok(ClientConfig { topology, env, tls, options })
@@ -164,8 +174,7 @@ impl ClientBuilder {
         let config = self.load()?;
         let client = Client::connect(config.env, config.options).await?;
         let settings = self.with_environment();
-        let (directory, name) = settings.certificate();
-        client.watch_certificate(directory, &name)?;
+        client.keep_renewed(settings.certificate())?;
 
         let topology = LiveTopology::new(config.topology);
         client.follow_topology(&topology);
@@ -181,20 +190,21 @@ impl ClientBuilder {
         self.with_variables(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
     }
 
-    /// The directory of the certificate, and the name of its files.
-    fn certificate(&self) -> (PathBuf, String) {
+    /// The files of the certificate.
+    fn certificate(&self) -> CredentialFiles {
         let topology = self.topology.as_deref().unwrap_or(Path::new(DEFAULT_TOPOLOGY));
         let directory = self.certs.clone().unwrap_or_else(|| default_certs(topology));
-        (directory, self.client.clone().unwrap_or_else(|| DEFAULT_CLIENT.into()))
+        CredentialFiles::new(directory, self.client.as_deref().unwrap_or(DEFAULT_CLIENT), self.state.clone())
     }
 
     /// Adds the environment variables for what is not set.
     fn with_variables(&self, variable: impl Fn(&str) -> Option<String>) -> ClientBuilder {
-        let ClientBuilder { topology, certs, client, datacenter, timeout } = self.clone();
+        let ClientBuilder { topology, certs, client, state, datacenter, timeout } = self.clone();
         ClientBuilder {
             topology: topology.or_else(|| variable(TOPOLOGY.variable).map(PathBuf::from)),
             certs: certs.or_else(|| variable(CERTS.variable).map(PathBuf::from)),
             client: client.or_else(|| variable(CLIENT.variable)),
+            state: state.or_else(|| variable(STATE_VARIABLE).map(PathBuf::from)),
             datacenter: datacenter.or_else(|| variable(DATACENTER.variable)),
             timeout,
         }

@@ -1,13 +1,18 @@
 //! What a node trusts while it runs: its certificate, the root certificates and the revocations. All of them may change.
 //!
-//! An operator changes the files in the certificate directory. Revocations also come from other nodes: each node passes on what it
-//! has, so a single node with the file is enough. They are kept in the data directory, because the other may be read-only. If the
-//! certificate directory has `ca.key`, as on a machine that runs a whole cluster, the node renews its own certificate.
+//! An operator changes the files in the certificate directory. Revocations and renewed certificates also come from other nodes:
+//! each node passes on what it has, so it is enough that a single node gets them. They are kept in the data directory, because the
+//! other may be read-only. If the certificate directory has `ca.key`, as on a machine that runs a whole cluster, the node renews
+//! its own certificate.
+
+mod renewals;
+
+pub use renewals::deliver;
 
 use anyhow::Result;
 use beam_certs::{
-    Authority, CertError, Credentials, RELOAD_INTERVAL, ROLL_AUTHORITY, Revocations, Validity, authority_days_left,
-    days,
+    Authority, CertError, CredentialFiles, Credentials, Issuer, RELOAD_INTERVAL, ROLL_AUTHORITY, Revocations, Validity,
+    authority_days_left, days,
 };
 use beam_wire::env::Env;
 use beam_wire::message::node::{NodeRevocations, NodeRevocationsReply};
@@ -15,12 +20,13 @@ use beam_wire::probe::{Branch, reached};
 use beam_wire::quic::{Endpoint, Incoming, Peer, Peers};
 use beam_wire::{CallError, Code, Name};
 use futures::future::join_all;
+use renewals::Stored;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-/// How often revocations are passed on to nodes that have not received them. With [`RELOAD_INTERVAL`], all nodes have a new file
+/// How often revocations and renewals are passed on to nodes that have not received them. With [`RELOAD_INTERVAL`], all nodes have a new file
 /// within a minute.
 const SPREAD_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -34,9 +40,13 @@ pub struct Trust {
     credentials: Mutex<Credentials>,
     /// Where revocations are kept that came from other nodes; none in a simulation.
     data: Option<PathBuf>,
+    /// None if the credentials are not from files.
+    files: Option<CredentialFiles>,
+    /// Locked while they are written, so that no older state replaces a newer one.
+    renewals: tokio::sync::Mutex<Stored>,
 }
 
-/// Adds the revocations that a node has received from others before it was restarted.
+/// The credentials of a node, with the renewal and the revocations that it has received from others before it was restarted.
 pub fn remember(env: &Env, credentials: &mut Credentials, data: &Path) -> Result<(), CertError> {
     credentials.revoke(env, &Revocations::load(data)?).map(drop)
 }
@@ -50,12 +60,19 @@ impl Trust {
         certs: Option<PathBuf>,
         data: Option<PathBuf>,
     ) -> Arc<Trust> {
-        let trust = Arc::new(Trust { env: env.clone(), endpoint, credentials: Mutex::new(credentials.clone()), data });
-        if let Some(certs) = certs {
-            let (changed, name) = (trust.clone(), credentials.identity().name().to_string());
-            let watching = beam_certs::watch_credentials(env.clone(), certs.clone(), name, credentials, move |found| {
-                changed.replace(found);
-            });
+        let name = credentials.identity().name().as_str();
+        let files = certs.clone().map(|certs| CredentialFiles::new(certs, name, data.clone()));
+        let trust = Arc::new(Trust {
+            env: env.clone(),
+            endpoint,
+            credentials: Mutex::new(credentials.clone()),
+            data,
+            renewals: Stored::load(files.as_ref()).into(),
+            files: files.clone(),
+        });
+        if let Some((certs, files)) = certs.zip(files) {
+            let changed = trust.clone();
+            let watching = files.watch(env.clone(), credentials, move |found| changed.replace(found));
             env.tasks().serve("trust.watch", watching).detach();
             env.tasks().serve("trust.renew", trust.clone().renew(certs)).detach();
             env.tasks().serve("trust.authority", trust.clone().warn_of_authority()).detach();
@@ -67,16 +84,20 @@ impl Trust {
         self.credentials.lock().expect("nothing panics while it holds this")
     }
 
-    /// When the last trusted certificate authority expires, in Unix time.
+    /// When the certificate authority expires, in Unix time, as a [`ConfigReport`](beam_wire::message::config::ConfigReport) has it.
     pub fn authority_expiry(&self) -> Duration {
-        self.credentials().authority_expiry()
+        self.credentials().watched_authority_expiry(self.env.unix_time()).unwrap_or(Duration::MAX)
     }
 
     /// Logs a warning once a day while the certificate authority nears its end.
     async fn warn_of_authority(self: Arc<Self>) {
         loop {
             if let Some(left) = authority_days_left(self.authority_expiry(), self.env.unix_time()) {
-                tracing::warn!("the certificate authority expires in {left} days: {ROLL_AUTHORITY}");
+                let remedy = match self.credentials().issuer() {
+                    Issuer::Beam => ROLL_AUTHORITY,
+                    Issuer::Outside => "renew its root or intermediate certificate, and then that of this node",
+                };
+                tracing::warn!("the certificate authority expires in {left} days: {remedy}");
             }
             self.env.sleep(days(1)).await;
         }
@@ -132,42 +153,48 @@ impl Trust {
         call.reply(&NodeRevocationsReply { list }).await
     }
 
-    /// Passes revocations on to every connected node, without end. Each of them does the same.
+    /// Passes revocations and renewals on to every connected node, without end. Each of them does the same.
     pub async fn spread(self: Arc<Self>, peers: Peers) {
-        // By node, its process and what it has received.
-        let mut told: BTreeMap<Name, (u64, String)> = BTreeMap::new();
+        let mut revocations = BTreeMap::new();
+        let mut renewals = BTreeMap::new();
         loop {
             self.env.sleep(SPREAD_INTERVAL).await;
-            let list = self.credentials().revocations().to_string();
-            if list.is_empty() {
-                continue;
-            }
-            let has = |peer: &Peer| (peer.info().hello.boot, list.clone());
-            let nodes = peers.nodes().into_iter();
-            let lacking = nodes.filter(|peer| told.get(&peer.info().hello.name) != Some(&has(peer)));
-            let telling = lacking.map(|peer| async {
-                let request = NodeRevocations { list: list.clone() };
-                (has(&peer), peer.ask(&request, self.env.now() + SPREAD_TIMEOUT).await, peer)
-            });
-            for (has, answer, peer) in join_all(telling).await {
-                let name = peer.info().hello.name.clone();
-                let received = match answer {
-                    Ok(reply) => match reply.list.parse() {
-                        Ok(list) => self.revoke(&list).await,
-                        Err(why) => Err(anyhow::anyhow!("{why}")),
-                    },
-                    // An older version, or a tool that uses the certificate of a node.
-                    Err(e) if e.code == Code::UnknownKind => Ok(()),
-                    Err(e) => {
-                        tracing::debug!("{name} has not received the revocations yet: {e}");
-                        continue;
-                    }
-                };
-                if let Err(e) = received {
-                    tracing::error!("the revocations of {name} cannot be used: {e:#}");
+            self.spread_revocations(&peers, &mut revocations).await;
+            self.spread_renewals(&peers, &mut renewals).await;
+        }
+    }
+
+    /// `told` has, by node, its process and what it has received.
+    async fn spread_revocations(&self, peers: &Peers, told: &mut BTreeMap<Name, (u64, String)>) {
+        let list = self.credentials().revocations().to_string();
+        if list.is_empty() {
+            return;
+        }
+        let has = |peer: &Peer| (peer.info().hello.boot, list.clone());
+        let nodes = peers.nodes().into_iter();
+        let lacking = nodes.filter(|peer| told.get(&peer.info().hello.name) != Some(&has(peer)));
+        let telling = lacking.map(|peer| async {
+            let request = NodeRevocations { list: list.clone() };
+            (has(&peer), peer.ask(&request, self.env.now() + SPREAD_TIMEOUT).await, peer)
+        });
+        for (has, answer, peer) in join_all(telling).await {
+            let name = peer.info().hello.name.clone();
+            let received = match answer {
+                Ok(reply) => match reply.list.parse() {
+                    Ok(list) => self.revoke(&list).await,
+                    Err(why) => Err(anyhow::anyhow!("{why}")),
+                },
+                // An older version, or a tool that uses the certificate of a node.
+                Err(e) if e.code == Code::UnknownKind => Ok(()),
+                Err(e) => {
+                    tracing::debug!("{name} has not received the revocations yet: {e}");
+                    continue;
                 }
-                told.insert(name, has);
+            };
+            if let Err(e) = received {
+                tracing::error!("the revocations of {name} cannot be used: {e:#}");
             }
+            told.insert(name, has);
         }
     }
 
@@ -176,9 +203,9 @@ impl Trust {
         let mut reported = None;
         loop {
             self.env.sleep(RELOAD_INTERVAL).await;
-            let (identity, validity) = {
+            let (identity, issuer, validity) = {
                 let current = self.credentials();
-                (current.identity().clone(), Validity::of(&current))
+                (current.identity().clone(), current.issuer(), Validity::of(&current))
             };
             let now = self.env.unix_time();
             if !validity.is_due(now) {
@@ -186,6 +213,7 @@ impl Trust {
             }
             let (env, directory) = (self.env.clone(), certs.clone());
             let renewing = move || match Authority::load(&directory) {
+                _ if issuer == Issuer::Outside => Ok(false),
                 Ok(authority) => authority.issue(&env, &identity, validity.lifetime())?.save(&directory).map(|()| true),
                 Err(CertError::Missing { .. }) => Ok(false),
                 Err(e) => Err(e),
@@ -193,7 +221,7 @@ impl Trust {
             // The files are read by the task that watches them.
             let why = match self.env.blocking(renewing).await {
                 Ok(true) => continue,
-                Ok(false) => "renew it with `beam cert renew`".to_owned(),
+                Ok(false) => issuer.how_to_renew().to_owned(),
                 Err(e) => e.to_string(),
             };
             let days = validity.days_left(now);

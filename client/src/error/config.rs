@@ -55,8 +55,8 @@ fn topology_advice(error: &TopologyError) -> &'static str {
 fn certificate_advice(error: &CertError) -> &'static str {
     match error {
         CertError::Missing { .. } => {
-            " (--dir DIR writes it to another directory than certs); or set --certs or BEAM_CERTS to the directory of the \
-             certificates, and --client or BEAM_CLIENT to the name of the client"
+            "; or set --certs or BEAM_CERTS to the directory of the certificates, and --client or BEAM_CLIENT to the name \
+             of the client"
         }
         _ => "",
     }

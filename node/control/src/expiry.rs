@@ -32,7 +32,8 @@ impl Expiring {
 pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<Expiring> {
     let looking = directory.all_nodes().into_iter().map(|node| async move {
         let peer = env.timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls)).await.ok()?.ok()?;
-        Expiring::of(&node.node, peer.info().not_before, peer.info().not_after, env.unix_time())
+        let Validity { not_before, not_after } = Validity::of_peer(&peer);
+        Expiring::of(&node.node, not_before, not_after, env.unix_time())
     });
     join_all(looking).await.into_iter().flatten().collect()
 }

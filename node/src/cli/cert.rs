@@ -2,19 +2,22 @@
 //!
 //! Prints the files that it wrote to stdout, one per line.
 
+mod publish;
+mod renew;
+mod request;
+
 use super::Output;
 use super::connect::default_node_certs;
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use beam_certs::{
-    Authority, CertificateReport, ROLL_AUTHORITY, Revocations, Revoked, Validity, authority_days_left, days,
-    identity_in, inspect, serial_number,
+    Authority, CertificateReport, Issuer, Revocations, Revoked, days, identity_in, inspect_renewed, serial_number,
 };
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::topology::Topology;
 use beam_wire::{ClientRole, Identity, Name, Role};
 use comfy_table::{Table, presets};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,35 +37,63 @@ enum Command {
     Node(Node),
     /// Issue a client certificate
     Client(Client),
+    /// Print a signing request for another certificate authority, and create the key if it is missing
+    Request(request::Args),
     /// List the certificates of a directory, and whether they are valid
     Show(Show),
     /// Renew the certificates of a directory that expire before long; for a daily job
-    Renew(Renew),
+    Renew(renew::Args),
     /// Revoke the certificates of nodes or clients whose key was stolen
     Revoke(Revoke),
 }
 
-/// Where the certificates are.
+/// The options of all these commands.
 #[derive(Debug, clap::Args)]
-struct Place {
+struct Common {
     /// The directory of the certificates; by default certs or beam-data/certs, beside the topology
-    #[arg(long, visible_alias = "certs", env = "BEAM_CERTS")]
-    dir: Option<PathBuf>,
+    #[arg(long, alias = "dir", env = "BEAM_CERTS", value_name = "DIR")]
+    certs: Option<PathBuf>,
     /// The topology file of the cluster
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     topology: PathBuf,
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Output::Table)]
+    output: Output,
 }
 
-impl Place {
+impl Common {
     fn dir(&self) -> PathBuf {
-        self.dir.clone().unwrap_or_else(|| default_node_certs(&self.topology))
+        self.certs.clone().unwrap_or_else(|| default_node_certs(&self.topology))
     }
+}
+
+/// How long new certificates are valid.
+#[derive(Debug, clap::Args)]
+struct Lifetime {
+    /// Days until a certificate expires; those of several nodes expire one after the other, in the last fifth of that time
+    #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=36500))]
+    days: u32,
+    /// The same as a duration, such as 10m or 12h, for short-lived certificates
+    #[arg(long, conflicts_with = "days", value_name = "DURATION", value_parser = lifetime)]
+    lifetime: Option<Duration>,
+}
+
+impl Lifetime {
+    fn get(&self) -> Duration {
+        self.lifetime.unwrap_or(days(self.days))
+    }
+}
+
+fn lifetime(text: &str) -> anyhow::Result<Duration> {
+    let lifetime = beam_wire::time::parse_duration(text)?;
+    ensure!((Duration::from_secs(10)..=days(36500)).contains(&lifetime), "choose a lifetime from 10s to 36500d");
+    Ok(lifetime)
 }
 
 #[derive(Debug, clap::Args)]
 struct Ca {
     #[command(flatten)]
-    place: Place,
+    common: Common,
     /// The name of the cluster; by default that of the topology
     #[arg(long)]
     cluster: Option<Name>,
@@ -79,16 +110,15 @@ struct Node {
     /// The nodes; by default all nodes of the topology
     names: Vec<Name>,
     #[command(flatten)]
-    place: Place,
+    common: Common,
     /// The datacenter of a node that is not in the topology
     #[arg(long, requires_all = ["roles", "names"])]
     datacenter: Option<Name>,
     /// The roles of a node that is not in the topology: log, view, api
     #[arg(long, requires = "datacenter", value_delimiter = ',')]
     roles: Vec<Role>,
-    /// Days until the certificates expire; those of several nodes expire one after the other, in the last fifth of that time
-    #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=36500))]
-    days: u32,
+    #[command(flatten)]
+    lifetime: Lifetime,
 }
 
 #[derive(Debug, clap::Args)]
@@ -96,21 +126,12 @@ struct Client {
     /// The name of the client
     name: Name,
     #[command(flatten)]
-    place: Place,
+    common: Common,
     /// Its permissions: reader, writer or admin; by default those of its existing certificate, or reader
     #[arg(long)]
     role: Option<ClientRole>,
-    /// Days until the certificate expires
-    #[arg(long, default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=36500))]
-    days: u32,
-}
-
-#[derive(Debug, clap::Args)]
-struct Renew {
-    /// The nodes and clients; by default all whose certificate has two fifths of its lifetime left, or less
-    names: Vec<Name>,
     #[command(flatten)]
-    place: Place,
+    lifetime: Lifetime,
 }
 
 #[derive(Debug, clap::Args)]
@@ -118,11 +139,11 @@ struct Revoke {
     /// The nodes and clients: all certificates that were issued to them until now
     #[arg(required_unless_present = "serial")]
     names: Vec<Name>,
-    /// The serial number of a single certificate: see `beam cert show --output json`
+    /// The serial number of a certificate; its renewals for the same key are revoked, too. See `beam cert show --output json`
     #[arg(long, value_name = "HEX", value_parser = serial)]
     serial: Vec<String>,
     #[command(flatten)]
-    place: Place,
+    common: Common,
 }
 
 fn serial(text: &str) -> Result<String, String> {
@@ -132,10 +153,10 @@ fn serial(text: &str) -> Result<String, String> {
 #[derive(Debug, clap::Args)]
 struct Show {
     #[command(flatten)]
-    place: Place,
-    /// Output format
-    #[arg(long, value_enum, default_value_t = Output::Table)]
-    output: Output,
+    common: Common,
+    /// Also look for renewals in this state directory of a client, or data directory of a node
+    #[arg(long, env = "BEAM_STATE", value_name = "DIR")]
+    state: Option<PathBuf>,
 }
 
 /// Runs the command.
@@ -147,17 +168,18 @@ pub fn run(args: Args) -> anyhow::Result<()> {
         Command::Node(args) => node(&env, args),
         Command::Client(args) => client(&env, args),
         Command::Show(args) => show(&env, args),
-        Command::Renew(args) => renew(&env, args),
+        Command::Request(args) => request::run(&args),
+        Command::Renew(args) => renew::run(&env, &args),
         Command::Revoke(args) => revoke(&env, args),
     }
 }
 
 fn ca(env: &Env, args: Ca) -> anyhow::Result<()> {
     // A new authority never goes among the certificates of another one.
-    let dir = &if args.roll { args.place.dir() } else { args.place.dir.clone().unwrap_or_else(|| "certs".into()) };
+    let dir = &if args.roll { args.common.dir() } else { args.common.certs.clone().unwrap_or_else(|| "certs".into()) };
     let cluster = match args.cluster {
         Some(cluster) => cluster,
-        None => Topology::load(&args.place.topology).context("set --cluster or --topology")?.cluster,
+        None => Topology::load(&args.common.topology).context("set --cluster or --topology")?.cluster,
     };
     let mut authority = Authority::create(env, &cluster, days(args.days))?;
     if args.roll {
@@ -171,25 +193,27 @@ fn ca(env: &Env, args: Ca) -> anyhow::Result<()> {
             "created the certificate authority of cluster {cluster}; keep ca.key secret: nodes and clients need ca.pem only"
         );
     }
-    wrote(dir, &["ca.pem".into(), "ca.key".into()]);
+    let mut written = Written::new(&args.common, dir);
+    written.add(None, &["ca.pem", "ca.key"]);
+    written.finish(json!({ "cluster": cluster.as_str(), "not_after_unix_s": authority.not_after().as_secs() }));
     Ok(())
 }
 
 fn node(env: &Env, args: Node) -> anyhow::Result<()> {
-    let dir = &args.place.dir();
+    let dir = &args.common.dir();
     let authority = Authority::load(dir)?;
     let identities = match args.datacenter {
         Some(datacenter) => {
             let [name] = &args.names[..] else { bail!("--datacenter and --roles apply to one node: name exactly one") };
             vec![Identity::node(authority.cluster().clone(), datacenter, name.clone(), args.roles)]
         }
-        None => nodes_of_topology(&args.place.topology, &args.names, authority.cluster())?,
+        None => nodes_of_topology(&args.common.topology, &args.names, authority.cluster())?,
     };
     for identity in &identities {
         check_name(identity.name())?;
         match identity_in(dir, identity.name())? {
             Some(client @ Identity::Client { .. }) => bail!(
-                "{}/{}.pem is the certificate of a client ({client}): choose another directory with --dir",
+                "{}/{}.pem is the certificate of a client ({client}): choose another directory with --certs",
                 dir.display(),
                 identity.name()
             ),
@@ -200,23 +224,19 @@ fn node(env: &Env, args: Node) -> anyhow::Result<()> {
         }
     }
     // If all expired on one day, a forgotten renewal would stop the whole cluster at once.
-    let (lifetime, count) = (days(args.days), identities.len() as u32);
+    let (lifetime, count) = (args.lifetime.get(), identities.len() as u32);
+    let mut written = Written::new(&args.common, dir);
     for (i, identity) in (0..).zip(&identities) {
-        issue(env, dir, &authority, identity, lifetime - lifetime / 5 * i / count)?;
+        written.issue(env, &authority, identity, lifetime - lifetime / 5 * i / count)?;
     }
+    written.finish(json!({}));
     Ok(())
 }
 
 /// The nodes with these names, or all nodes if there are no names.
 fn nodes_of_topology(file: &Path, names: &[Name], cluster: &Name) -> anyhow::Result<Vec<Identity>> {
     let topology = Topology::load(file)?;
-    let theirs = &topology.cluster;
-    if theirs != cluster {
-        bail!(
-            "{} is the topology of cluster {theirs}, but the certificate authority is that of cluster {cluster}",
-            file.display()
-        );
-    }
+    check_cluster(file, &topology, cluster)?;
     if names.is_empty() {
         return Ok(topology.nodes.iter().map(|node| topology.identity(node)).collect());
     }
@@ -225,6 +245,16 @@ fn nodes_of_topology(file: &Path, names: &[Name], cluster: &Name) -> anyhow::Res
         None => bail!("{} has no node {name}: add it there, or set --datacenter and --roles", file.display()),
     };
     names.iter().map(identity).collect()
+}
+
+fn check_cluster(file: &Path, topology: &Topology, cluster: &Name) -> anyhow::Result<()> {
+    ensure!(
+        topology.cluster == *cluster,
+        "{} is the topology of cluster {}, but the certificate authority is that of cluster {cluster}",
+        file.display(),
+        topology.cluster
+    );
+    Ok(())
 }
 
 /// The files of an identity have its name.
@@ -237,12 +267,12 @@ fn check_name(name: &Name) -> anyhow::Result<()> {
 
 fn client(env: &Env, args: Client) -> anyhow::Result<()> {
     check_name(&args.name)?;
-    let dir = &args.place.dir();
+    let dir = &args.common.dir();
     let authority = Authority::load(dir)?;
     let before = identity_in(dir, &args.name)?;
     if let Some(node @ Identity::Node { .. }) = &before {
         bail!(
-            "{}/{}.pem is the certificate of a node ({node}): choose another name, or another directory with --dir",
+            "{}/{}.pem is the certificate of a node ({node}): choose another name, or another directory with --certs",
             dir.display(),
             args.name
         );
@@ -253,75 +283,85 @@ fn client(env: &Env, args: Client) -> anyhow::Result<()> {
         eprintln!("{} was a {before}, and is a {role} now", args.name);
     }
     let identity = Identity::client(authority.cluster().clone(), args.name, role);
-    issue(env, dir, &authority, &identity, days(args.days))
-}
-
-fn renew(env: &Env, args: Renew) -> anyhow::Result<()> {
-    let dir = &args.place.dir();
-    let authority = Authority::load(dir)?;
-    let found = inspect(env, dir)?;
-    let now = env.unix_time();
-    if let Some(left) = authority_days_left(authority.not_after(), now) {
-        eprintln!("warning: the certificate authority expires in {left} days: {ROLL_AUTHORITY}");
-    }
-
-    let mut renewed = 0;
-    for report in found.iter().filter(|report| !report.is_authority) {
-        let identity: Identity = report.names.parse().with_context(|| report.file.clone())?;
-        let validity = Validity::from(report);
-        let is_wanted = if args.names.is_empty() { validity.is_due(now) } else { args.names.contains(identity.name()) };
-        if is_wanted {
-            // The same lifetime again: what expired one after the other still does.
-            issue(env, dir, &authority, &identity, validity.lifetime())?;
-            renewed += 1;
-        }
-    }
-    let missing = |name: &&Name| !found.iter().any(|report| report.file == format!("{name}.pem"));
-    if let Some(name) = args.names.iter().find(missing) {
-        bail!("{}/{name}.pem does not exist: issue it with `beam cert node` or `beam cert client`", dir.display());
-    }
-    match renewed {
-        0 => eprintln!("no certificate is due for renewal"),
-        _ => eprintln!("copy these files to the nodes and clients, which use them within 30 s"),
-    }
+    let mut written = Written::new(&args.common, dir);
+    written.issue(env, &authority, &identity, args.lifetime.get())?;
+    written.finish(json!({}));
     Ok(())
 }
 
 fn revoke(env: &Env, args: Revoke) -> anyhow::Result<()> {
-    let dir = &args.place.dir();
+    let dir = &args.common.dir();
     let authority = Authority::load(dir)?;
     if let Some(name) = args.names.iter().find(|name| name.as_str() == "ca") {
         bail!("\"{name}\" is the certificate authority: replace it with `beam cert ca --roll`");
     }
     let what = args.names.into_iter().map(Revoked::Name).chain(args.serial.into_iter().map(Revoked::Serial));
     let mut list = Revocations::load(dir)?;
+    let mut revoked = Vec::new();
     for what in what {
+        revoked.push(what.to_string());
         list.add([authority.revoke(env, what)?]);
     }
     list.save(dir)?;
-    eprintln!("copy this file into the certificate directory of any running node: all nodes apply it within a minute");
-    eprintln!("then issue new certificates, with `beam cert renew NAME`");
-    wrote(dir, &["revoked.txt".into()]);
+    eprintln!("run `beam cert renew --publish`, or copy this file into the certificate directory of any running node");
+    eprintln!("all nodes apply it within a minute; then issue new keys, with `beam cert renew NAME`");
+    let mut written = Written::new(&args.common, dir);
+    written.add(None, &["revoked.txt"]);
+    written.finish(json!({ "revoked": revoked }));
     Ok(())
 }
 
-fn issue(env: &Env, dir: &Path, authority: &Authority, identity: &Identity, lifetime: Duration) -> anyhow::Result<()> {
-    authority.issue(env, identity, lifetime)?.save(dir)?;
-    eprintln!("{identity}");
-    wrote(dir, &[format!("{}.pem", identity.name()), format!("{}.key", identity.name())]);
-    Ok(())
+/// Reports the files that a command writes: each one at once, or all in one JSON document.
+struct Written<'a> {
+    output: Output,
+    dir: &'a Path,
+    files: Vec<String>,
+    identities: Vec<String>,
 }
 
-fn wrote(dir: &Path, files: &[String]) {
-    for file in files {
-        println!("{}", dir.join(file).display());
+impl<'a> Written<'a> {
+    fn new(common: &Common, dir: &'a Path) -> Written<'a> {
+        Written { output: common.output, dir, files: Vec::new(), identities: Vec::new() }
+    }
+
+    /// Writes a new key with its certificate.
+    fn issue(&mut self, env: &Env, by: &Authority, identity: &Identity, lifetime: Duration) -> anyhow::Result<()> {
+        by.issue(env, identity, lifetime)?.save(self.dir)?;
+        let name = identity.name();
+        self.add(Some(&identity.to_string()), &[&format!("{name}.pem"), &format!("{name}.key")]);
+        Ok(())
+    }
+
+    fn add(&mut self, identity: Option<&str>, files: &[&str]) {
+        if let Some(identity) = identity {
+            eprintln!("{identity}");
+            self.identities.push(identity.to_owned());
+        }
+        for file in files {
+            let path = self.dir.join(file).display().to_string();
+            if self.output == Output::Table {
+                println!("{path}");
+            }
+            self.files.push(path);
+        }
+    }
+
+    /// `document` has the keys that only this command reports.
+    fn finish(self, mut document: Value) {
+        if self.output == Output::Json {
+            document["version"] = 1.into();
+            document["files"] = self.files.into();
+            document["identities"] = self.identities.into();
+            println!("{document:#}");
+        }
     }
 }
 
 fn show(env: &Env, args: Show) -> anyhow::Result<()> {
-    let found = inspect(env, &args.place.dir())?;
+    let dir = args.common.dir();
+    let found = inspect_renewed(env, &dir, Some(args.state.as_ref().unwrap_or(&dir)))?;
     let state = |at: &CertificateReport| at.usable.as_ref().map_or_else(|e| e.to_string(), |()| "ok".into());
-    match args.output {
+    match args.common.output {
         Output::Table => {
             let mut table = Table::new();
             table.load_style(presets::NOTHING).set_header(["FILE", "NAMES", "VALID UNTIL", "STATE"]);
@@ -338,6 +378,7 @@ fn show(env: &Env, args: Show) -> anyhow::Result<()> {
                         "file": at.file,
                         "names": at.names,
                         "authority": at.is_authority,
+                        "issuer": if at.issuer == Issuer::Beam { "beam" } else { "outside" },
                         "serial": at.serial,
                         "not_before_unix_s": at.not_before.as_secs(),
                         "not_after_unix_s": at.not_after.as_secs(),
@@ -355,6 +396,7 @@ fn show(env: &Env, args: Show) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use beam_certs::{Validity, inspect};
     use clap::Parser;
     use std::collections::BTreeMap;
 
@@ -484,6 +526,10 @@ mod tests {
         assert!(run("client alice --role=god").contains("expected reader, writer or admin"));
         assert!(run("client alice --days=0").contains("0 is not in 1..=36500"));
         assert!(run("client alice --days=36500").contains("its certificate authority expires at"));
+        assert!(run("client alice --lifetime=1s").contains("from 10s"));
+        assert!(run("request mars T=").contains("set --role for a client"));
+        assert!(run("request log-va --role=admin T=").contains("omit --role"));
+        assert!(run("request log-va --trust-domain=spiffe://Example.org T=").contains("such as example.org"));
         assert!(run("node a b --datacenter=va --roles=log").contains("name exactly one"));
     }
 }

@@ -4,13 +4,14 @@ use super::logging::note;
 use super::signals::StopSignals;
 use crate::local::{DATA, lock};
 use anyhow::{Context, Result, anyhow, bail};
+use beam_certs::CredentialFiles;
 use beam_client::{Client, ClientConfig, ConfigError, config};
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::message::Kind;
 use beam_wire::message::allow::may;
-use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
+use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers, Tls};
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{CallError, Code, Identity, Name, Role};
 use futures::FutureExt;
@@ -34,6 +35,9 @@ pub struct Connection {
     /// The client certificate to use: NAME.pem and NAME.key in that directory
     #[arg(long, env = "BEAM_CLIENT", default_value = "admin", value_name = "NAME")]
     pub client: String,
+    /// A writable directory for renewals of that certificate; by default the directory of the certificates
+    #[arg(long, env = "BEAM_STATE", value_name = "DIR", hide_short_help = true)]
+    state: Option<PathBuf>,
     /// Prefer nodes of this datacenter; by default the first one of the topology
     #[arg(long, env = "BEAM_DATACENTER", value_name = "NAME")]
     pub datacenter: Option<Name>,
@@ -64,21 +68,40 @@ pub fn resolver(topology: &Topology) -> Result<Arc<Resolver>> {
     Ok(config::resolver(topology)?)
 }
 
+/// A port from which all nodes of a topology can be reached.
+pub fn open_endpoint(env: &Env, topology: &Topology, tls: Tls) -> Result<Endpoint> {
+    let local = if topology.nodes.iter().any(|n| n.address.is_ipv6()) { "[::]:0" } else { "0.0.0.0:0" };
+    let options = EndpointOptions::wan(env.random());
+    Ok(Endpoint::open(env, local.parse().expect("an address"), tls, options)?)
+}
+
 impl Connection {
     /// The administrator of the nodes that this process runs.
     pub fn of_admin(topology: &Path, certs: PathBuf, datacenter: Name, timeout: f64) -> Connection {
         let client = "admin".to_owned();
-        Connection { topology: topology.to_owned(), certs: Some(certs), client, datacenter: Some(datacenter), timeout }
+        Connection {
+            topology: topology.to_owned(),
+            certs: Some(certs),
+            client,
+            state: None,
+            datacenter: Some(datacenter),
+            timeout,
+        }
     }
 
     /// For a command whose `--timeout` has another meaning, so that it cannot take these options as they are.
     pub fn new(topology: PathBuf, certs: Option<PathBuf>, client: String, timeout: f64) -> Connection {
-        Connection { topology, certs, client, datacenter: None, timeout }
+        let state = std::env::var_os("BEAM_STATE").filter(|state| !state.is_empty()).map(PathBuf::from);
+        Connection { topology, certs, client, state, datacenter: None, timeout }
     }
 
     /// The directory of the certificates.
     pub fn certs(&self) -> PathBuf {
         self.certs.clone().unwrap_or_else(|| config::default_certs(&self.topology))
+    }
+
+    fn credential_files(&self) -> CredentialFiles {
+        CredentialFiles::new(self.certs(), &self.client, self.state.clone())
     }
 
     /// The time limit of the command.
@@ -105,7 +128,7 @@ impl Connection {
     pub async fn open_fixed(&self) -> Result<(Client, Topology)> {
         let ClientConfig { topology, env, options, .. } = self.config()?;
         let client = Client::connect(env, options).await?;
-        client.watch_certificate(self.certs(), &self.client)?;
+        client.keep_renewed(self.credential_files())?;
         client.log_connection_failures();
         if let Err(error) = self.check_folder(&topology, &client).await {
             client.close().await;
@@ -163,6 +186,7 @@ impl Connection {
     /// The configuration of the SDK with these arguments.
     fn config(&self) -> Result<ClientConfig> {
         let builder = Client::builder().topology(&self.topology).certs(self.certs()).client(&self.client);
+        let builder = self.state.iter().fold(builder, |builder, state| builder.state(state));
         let builder = self.datacenter.iter().fold(builder, |builder, name| builder.datacenter(name.as_str()));
         builder.timeout(self.limit()).load().map_err(|error| with_serve_hint(error, &self.topology))
     }
@@ -204,18 +228,14 @@ impl Connection {
         if self.has_stopped(&topology) {
             self.open_fixed().await?.0.close().await;
         }
-        let local = if topology.nodes.iter().any(|n| n.address.is_ipv6()) { "[::]:0" } else { "0.0.0.0:0" };
-        let options = EndpointOptions::wan(env.random());
-        let endpoint = Endpoint::open(&env, local.parse().expect("an address"), tls, options)?;
-        let renewing = beam_certs::keep_current(&env, self.certs(), &self.client, endpoint.clone())?;
-        env.tasks().serve("cli.certificate", renewing).detach();
-
-        let peers = crate::caller::peers(&env, endpoint);
+        let peers = crate::caller::peers(&env, open_endpoint(&env, &topology, tls)?);
         peers.log_failures();
         let datacenters = topology.datacenters.clone();
         let directory = Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
         directory.follow_checked(&self.follow(&env, &topology), &peers);
         peers.report_failures_to(&directory);
+        let renewing = self.credential_files().keep_renewed(&env, peers.clone(), directory.clone())?;
+        env.tasks().serve("cli.certificate", renewing).detach();
         directory.ready(&env, self.limit()).await?;
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), self.near(&topology)?);
         Ok((peers, directory, log, env))

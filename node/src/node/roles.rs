@@ -121,7 +121,7 @@ impl Roles {
                 software,
                 roles,
                 started,
-                not_before: tls.not_before,
+                not_before: beam_certs::Validity::of_tls(&tls).not_before,
                 not_after: tls.not_after,
                 panics: panics + log.as_ref().map_or(0, |log| log.panics()),
                 round_trips: round_trips(&peers),
@@ -207,6 +207,14 @@ impl Roles {
             Kind::NodeRevocations => {
                 let trust = self.trust.clone();
                 async move { trust.serve(call).await }.boxed()
+            }
+            Kind::NodeRenewals => {
+                let trust = self.trust.clone();
+                async move { trust.serve_renewals(call).await }.boxed()
+            }
+            Kind::NodeOwnRenewal => {
+                let trust = self.trust.clone();
+                async move { trust.serve_own_renewal(call).await }.boxed()
             }
             Kind::NodeConfig => self.running().config.clone()?.serve(call).boxed(),
             Kind::NodeSuspects => {

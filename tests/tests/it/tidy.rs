@@ -159,7 +159,7 @@ fn clock_and_chance_come_from_env() {
     ];
     assert_none(
         "time and randomness come from Env only",
-        violations(&product(), &words, &["wire/env/src/", "node/log/src/runtime.rs"]),
+        violations(&product(), &words, &["wire/env/src/", "node/log/src/runtime.rs", "certs/src/request.rs"]),
     );
 }
 

@@ -63,7 +63,7 @@ pub enum ConfigRemedy {
     CorrectAddress(Name),
     /// Replace the certificate authority, and distribute `ca.pem`.
     RollAuthority,
-    /// Renew the certificate of this client, and copy it there.
+    /// Renew the certificate of this client.
     RenewClient(Name),
 }
 
@@ -85,7 +85,8 @@ impl Expiries {
 
         clients.sort_by_key(|seen| (seen.client.clone(), seen.not_after));
         clients.dedup_by_key(|seen| seen.client.clone());
-        Expiries { authority: reports.iter().map(|report| report.authority_expiry).min(), clients }
+        let watched = reports.iter().map(|report| report.authority_expiry).filter(|expiry| *expiry != Duration::MAX);
+        Expiries { authority: watched.min(), clients }
     }
 }
 
@@ -217,7 +218,7 @@ impl ConfigRemedy {
             Self::CorrectTopology(_) => vec!["beam topology check".to_owned()],
             Self::RestartNodes(_) | Self::CorrectAddress(_) => Vec::new(),
             Self::RollAuthority => vec!["beam cert ca --roll".to_owned()],
-            Self::RenewClient(client) => vec![format!("beam cert renew {client}")],
+            Self::RenewClient(client) => vec![format!("beam cert renew --publish {client}")],
         }
     }
 
@@ -246,10 +247,13 @@ impl fmt::Display for ConfigRemedy {
                 "correct the address of {node} in topology.toml or in DNS before any node restarts; if the address is \
                  intended, restart {node} there"
             ),
-            Self::RollAuthority => write!(f, "{ROLL_AUTHORITY}, which read it within 30 s"),
+            Self::RollAuthority => write!(
+                f,
+                "{ROLL_AUTHORITY}, which read it within 30 s; if the authority is not Beam's own, renew it with its tools"
+            ),
             Self::RenewClient(client) => write!(
                 f,
-                "where ca.key is: beam cert renew {client}; then copy the files to every machine that uses them"
+                "where ca.key is: beam cert renew --publish {client}; if another authority issued it, renew it there"
             ),
         }
     }

@@ -389,7 +389,7 @@ impl fmt::Display for Remedy {
             Remedy::Config(remedy) => write!(f, "{remedy}"),
             Remedy::RenewCertificates => write!(
                 f,
-                "where ca.key is: beam cert renew; then copy the files to the nodes, which use them without a restart"
+                "where ca.key is: beam cert renew --publish; if another authority issued them, renew them there"
             ),
         }
     }
@@ -435,7 +435,7 @@ impl Remedy {
             Remedy::ResumeBackup(url) => vec![format!("beam backup {url} --follow")],
             Remedy::DrillBackup(url) => vec![format!("beam backup drill {url}")],
             Remedy::AwaitBase | Remedy::DecideBackup(..) => Vec::new(),
-            Remedy::RenewCertificates => vec!["beam cert renew".to_owned()],
+            Remedy::RenewCertificates => vec!["beam cert renew --publish".to_owned()],
             Remedy::Config(remedy) => remedy.commands(),
             Remedy::Replicas(Replicas::Wait(_) | Replicas::Add(_) | Replicas::Restore)
             | Remedy::PublishNodes(_)
