@@ -2,9 +2,11 @@
 
 use super::connect::Connection;
 use super::logging::note;
+use super::report::Report;
 use super::runtime;
 use super::suspects::Nodes;
 use anyhow::{Context, Result};
+use serde_json::json;
 
 #[derive(clap::Args)]
 #[command(after_help = "If nodes end or hang under the query twice more, it is quarantined again.")]
@@ -12,6 +14,8 @@ pub struct Args {
     /// The id that `beam status` and the error of the query show
     #[arg(value_parser = |id: &str| u64::from_str_radix(id, 16))]
     id: u64,
+    #[command(flatten)]
+    report: Report,
     #[command(flatten)]
     connection: Connection,
 }
@@ -29,7 +33,8 @@ pub fn run(args: Args) -> Result<()> {
         for (node, error) in &nodes.failed {
             note(format_args!("{node} will learn of the change from other nodes when it is back: {error}"));
         }
-        println!("query {:016x} is allowed again", args.id);
+        args.report.line(format_args!("query {:016x} is allowed again", args.id));
+        args.report.document(json!({ "allowed": format!("{:016x}", args.id) }));
         Ok(())
     })
 }

@@ -2,8 +2,9 @@
 
 use super::bucket::{BucketArgs, is_continuous};
 use super::connect::topology_at;
-use super::log::backup::make_log;
+use super::log::backup::{damage_document, make_log};
 use super::plural::count;
+use super::report::Report;
 use super::restoring::{BackupArgs, RestoreArgs, Restoring};
 use super::{continuous, runtime};
 use anyhow::{Context, Result, bail, ensure};
@@ -18,6 +19,7 @@ use beam_wire::env::dns::Resolver;
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{LogIndex, Role};
 use indicatif::{HumanBytes, HumanCount, ProgressBar};
+use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,23 +34,24 @@ pub fn backup(args: BackupArgs) -> Result<()> {
         let taken = back_up_database(&env, source, &args.directory, report).await;
         progress.finish_and_clear();
         let taken = taken?;
-        println!(
-            "{}: {}; added {}, {} ({:.1} s)",
+        args.report.line(format_args!("{}: {}; added {}, {} ({:.1} s)",
             args.directory.display(),
             so_far(&taken),
             count(taken.added.entries, "log entry"),
             HumanBytes(taken.added.bytes),
-            (env.now() - began).as_secs_f64()
-        );
+            (env.now() - began).as_secs_f64()));
         if let Some(earlier) = &taken.earlier {
-            println!("The previous backup could not be extended. It is now in {}", earlier.display());
+            args.report.line(format_args!("The previous backup could not be extended. It is now in {}", earlier.display()));
         }
         if !taken.has_quorum {
-            println!(
-                "The log has no quorum. Saved version {}, the newest that the responding nodes hold; other nodes may have later ones",
-                check(&args.directory)?.2.end_version()
-            );
+            args.report.line(format_args!("The log has no quorum. Saved version {}, the newest that the responding nodes hold; other nodes may have later ones",
+                check(&args.directory)?.2.end_version()));
         }
+        args.report.document(json!({
+            "added_entries": taken.added.entries, "added_bytes": taken.added.bytes, "has_quorum": taken.has_quorum,
+            "previous_backup": taken.earlier.as_ref().map(|earlier| earlier.display().to_string()),
+            "restorable": restorable(&args.directory)?,
+        }));
         Ok(())
     })
 }
@@ -59,9 +62,17 @@ pub fn is_directory_backup(url: &str) -> Result<bool> {
 }
 
 /// `beam backup list` for a backup in a directory.
-pub fn list(url: &str) -> Result<()> {
-    println!("restorable: {}", DirectoryBackup::open(&Bucket::url_of(url)?, None)?);
+pub fn list(url: &str, report: Report) -> Result<()> {
+    let path = Bucket::url_of(url)?;
+    report.line(format_args!("restorable: {}", DirectoryBackup::open(&path, None)?));
+    report.document(json!({ "restorable": restorable(Path::new(&path))?, "forks": [], "incomplete_bases": [] }));
     Ok(())
+}
+
+/// The versions of a backup, in the same form as those of a continuous one. It knows no times.
+fn restorable(directory: &Path) -> Result<Value> {
+    let (_, whole, log) = check(directory)?;
+    Ok(json!([{ "first": whole.at.to_string(), "last": log.end_version().to_string(), "from": null, "to": null }]))
 }
 
 fn spinner() -> ProgressBar {
@@ -95,12 +106,14 @@ pub struct VerifyArgs {
     directory: PathBuf,
     #[command(flatten)]
     bucket: BucketArgs,
+    #[command(flatten)]
+    report: Report,
 }
 
 /// Checks all files of a backup.
 pub fn verify_backup(args: VerifyArgs) -> Result<()> {
     if is_continuous(&args.directory) {
-        return runtime()?.block_on(continuous::verify(&args.directory, &args.bucket));
+        return runtime()?.block_on(continuous::verify(&args.directory, &args.bucket, args.report));
     }
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     runtime()?.block_on(async {
@@ -114,17 +127,24 @@ pub fn verify_backup(args: VerifyArgs) -> Result<()> {
         let found = verify(&env, &log_in(&args.directory), report).await;
         progress.finish_and_clear();
         let found = found?;
-        println!("{}", describe(&base));
+        args.report.line(describe(&base));
         match log.last() {
-            Some(last) => println!("log entries {} to {last}", log.first),
-            None => println!("no log entries"),
+            Some(last) => args.report.line(format_args!("log entries {} to {last}", log.first)),
+            None => args.report.line("no log entries"),
         }
         for (piece, why) in &pieces {
-            println!("damaged: base/{}: {why}", piece.file);
+            args.report.line(format_args!("damaged: base/{}: {why}", piece.file));
         }
         for damage in &found.damage {
-            println!("damaged: log/{}, entries {} to {}: {}", damage.file, damage.first, damage.last, damage.why);
+            args.report.line(format_args!("damaged: log/{}, entries {} to {}: {}", damage.file, damage.first, damage.last, damage.why));
         }
+        let of_base = pieces.iter().map(|(piece, why)| json!({ "file": format!("base/{}", piece.file), "why": why.to_string() }));
+        let damage = Vec::from_iter(of_base.chain(found.damage.iter().map(|damage| damage_document("log/", damage))));
+        let restorable = if damage.is_empty() { restorable(&args.directory)? } else { Value::Null };
+        args.report.document(json!({
+            "intact": damage.is_empty(), "objects": base.pieces.len() + log.chunks.len(), "damage": damage,
+            "restorable": restorable,
+        }));
         if !pieces.is_empty() {
             bail!(
                 "damaged: {} of {} of the base. The database cannot be restored from this backup",
@@ -143,12 +163,10 @@ pub fn verify_backup(args: VerifyArgs) -> Result<()> {
                 ),
             }
         }
-        println!(
-            "intact: {}. The database can be restored to any entry from {} to {}",
+        args.report.line(format_args!("intact: {}. The database can be restored to any entry from {} to {}",
             count((base.pieces.len() + log.chunks.len()) as u64, "file"),
             whole.at.index,
-            log.end()
-        );
+            log.end()));
         Ok(())
     })
 }
@@ -180,26 +198,30 @@ pub fn restore(args: RestoreArgs) -> Result<()> {
             true => Some(fill_view(&env, &topology, node, &args.directory, &args.data).await?),
             false => None,
         };
+        let mut document = json!({ "node": args.node });
         if log {
             let made = make_log(&env, &topology, node, &log_in(&args.directory), &args.data, to).await?;
-            println!(
+            document["log"] = json!({ "first": made.first, "last": made.kept, "epoch": made.epoch });
+            args.report.line(format_args!(
                 "{}: log up to entry {}, in epoch {}. Start {} with it first, then all other log nodes with empty \
                  directories, and make them voters: beam log recover",
                 args.data.join("log").display(),
                 made.kept,
                 made.epoch,
                 args.node
-            );
+            ));
         }
         if let Some((making, filled)) = filled {
-            println!(
+            document["view"] = json!({ "at": filled.at.to_string(), "facts": filled.facts });
+            args.report.line(format_args!(
                 "{}: version {} of the partitions of {}, {}. Start it together with the restored log",
                 making.end()?.display(),
                 filled.at,
                 args.node,
                 count(filled.facts, "fact")
-            );
+            ));
         }
+        args.report.document(document);
         Ok(())
     })
 }

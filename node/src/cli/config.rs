@@ -3,6 +3,7 @@
 use super::connect::Connection;
 use super::inference::authors_of_axioms;
 use super::iri::{GraphUse, IriOption, iri_of};
+use super::report::Report;
 use super::{Output, runtime};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Client, Inference, Settings, Statement};
@@ -56,6 +57,8 @@ enum Command {
         /// Its new value
         value: String,
         #[command(flatten)]
+        report: Report,
+        #[command(flatten)]
         connection: Connection,
     },
     /// Return a setting to its default, or remove a prefix
@@ -64,6 +67,8 @@ enum Command {
         /// The setting
         #[arg(value_parser = key)]
         key: Key,
+        #[command(flatten)]
+        report: Report,
         #[command(flatten)]
         connection: Connection,
     },
@@ -92,11 +97,11 @@ pub fn run(args: Args) -> Result<()> {
         match args.command {
             Command::List(show) => show.print(None).await,
             Command::Get { key, show } => show.print(key).await,
-            Command::Set { key, value, connection } => {
-                connection.with_client(async |client| set(client, &key, &value).await).await
+            Command::Set { key, value, report, connection } => {
+                connection.with_client(async |client| set(client, &key, &value, report).await).await
             }
-            Command::Unset { key, connection } => {
-                connection.with_client(async |client| unset(client, &key).await).await
+            Command::Unset { key, report, connection } => {
+                connection.with_client(async |client| unset(client, &key, report).await).await
             }
         }
     })
@@ -142,7 +147,7 @@ fn values(settings: Settings) -> Vec<(Key, Value)> {
     .collect()
 }
 
-async fn set(client: &Client, key: &Key, value: &str) -> Result<()> {
+async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<()> {
     let is_on = || value.parse().ok().with_context(|| format!("{key} is true or false, not {value:?}"));
     let version = match key {
         Key::UnionDefaultGraph => client.set_union_default_graph(is_on()?).await?,
@@ -161,6 +166,7 @@ async fn set(client: &Client, key: &Key, value: &str) -> Result<()> {
         }
     };
     eprintln!("{key} is {value} from version {version} on");
+    report.document(json!({ "key": key.to_string(), "value": value, "at": version.to_string() }));
 
     if matches!(key, Key::Inference | Key::OntologyGraphs) {
         let settings = client.settings(Position::Latest).await?;
@@ -186,14 +192,16 @@ async fn graphs_in(client: &Client, value: &str) -> Result<Vec<String>> {
     Ok(graphs)
 }
 
-async fn unset(client: &Client, key: &Key) -> Result<()> {
+async fn unset(client: &Client, key: &Key, report: Report) -> Result<()> {
     let name = match key {
-        Key::OntologyGraphs => return set(client, key, ALL_GRAPHS).await,
-        Key::UnionDefaultGraph | Key::AllowWarnings => return set(client, key, "false").await,
-        Key::Inference => return set(client, key, "none").await,
+        Key::OntologyGraphs => return set(client, key, ALL_GRAPHS, report).await,
+        Key::UnionDefaultGraph | Key::AllowWarnings => return set(client, key, "false", report).await,
+        Key::Inference => return set(client, key, "none", report).await,
         Key::Prefix(name) => name,
     };
-    match client.remove_prefix(name).await? {
+    let was_set = client.remove_prefix(name).await?;
+    report.document(json!({ "key": key.to_string(), "value": null, "was_set": was_set }));
+    match was_set {
         true => eprintln!("removed {key}"),
         false => eprintln!("{key} was not set"),
     }

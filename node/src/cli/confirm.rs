@@ -9,7 +9,7 @@ use std::io::{BufRead, IsTerminal, Write};
 #[derive(clap::Args)]
 pub struct ChangeOptions {
     /// Show the plan and change nothing
-    #[arg(long, visible_alias = "dry-run")]
+    #[arg(long, alias = "dry-run")]
     pub plan: bool,
     /// Do not ask for confirmation
     #[arg(long)]

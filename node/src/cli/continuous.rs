@@ -8,6 +8,7 @@ pub use inspect::verify;
 use super::bucket::{BucketArgs, is_continuous};
 use super::connect::{Connection, topology_at};
 use super::plural::count;
+use super::report::Report;
 use super::restoring::BackupArgs;
 use super::{backup, runtime};
 use anyhow::{Context, Result, bail, ensure};
@@ -24,6 +25,7 @@ use beam_wire::message::ownership::LogBackupUpdate;
 use beam_wire::time::parse_duration;
 use beam_wire::{Epoch, Name};
 use indicatif::HumanBytes;
+use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,17 +64,21 @@ pub struct Args {
     #[command(flatten)]
     bucket: BucketArgs,
     #[command(flatten)]
+    report: Report,
+    #[command(flatten)]
     connection: Connection,
 }
 
 #[derive(clap::Subcommand)]
 enum Command {
-    /// Show the versions and times that a backup can restore
+    /// Show the versions and times that --restore-from can restore from a backup
     List {
         /// The URL of the backup
         url: String,
         #[command(flatten)]
         bucket: BucketArgs,
+        #[command(flatten)]
+        report: Report,
     },
     /// Restore a continuous backup into a temporary directory, and compare it with the live data
     Drill {
@@ -82,6 +88,8 @@ enum Command {
         scratch: ScratchArgs,
         #[command(flatten)]
         bucket: BucketArgs,
+        #[command(flatten)]
+        report: Report,
         #[command(flatten)]
         connection: Connection,
     },
@@ -100,11 +108,15 @@ enum Command {
         plan: bool,
         #[command(flatten)]
         bucket: BucketArgs,
+        #[command(flatten)]
+        report: Report,
     },
     /// Tell the cluster that a continuous backup has ended, which also lifts its fence; its objects stay
     Forget {
         /// The URL of the backup
         url: String,
+        #[command(flatten)]
+        report: Report,
         #[command(flatten)]
         connection: Connection,
     },
@@ -114,6 +126,8 @@ enum Command {
     Key {
         /// The new file
         file: PathBuf,
+        #[command(flatten)]
+        report: Report,
     },
 }
 
@@ -140,35 +154,46 @@ pub fn run(args: Args) -> Result<()> {
                 args.bucket.keys.is_empty(),
                 "only a continuous backup is encrypted: add --follow, or write file://PATH"
             );
-            return backup::backup(BackupArgs { directory: target.clone(), connection: args.connection });
+            return backup::backup(BackupArgs {
+                directory: target.clone(),
+                report: args.report,
+                connection: args.connection,
+            });
         }
         _ => args.command.context("name a URL or a command")?,
     };
     runtime()?.block_on(async {
         match command {
-            Command::List { url, .. } if backup::is_directory_backup(&url)? => backup::list(&url),
-            Command::List { url, bucket } => inspect::list(&url, &bucket).await,
-            Command::Drill { url, scratch, bucket, connection } => {
-                drill(url, &scratch.scratch(), &bucket, &connection).await
+            Command::List { url, report, .. } if backup::is_directory_backup(&url)? => backup::list(&url, report),
+            Command::List { url, bucket, report } => inspect::list(&url, &bucket, report).await,
+            Command::Drill { url, scratch, bucket, report, connection } => {
+                drill(url, &scratch.scratch(), &bucket, report, &connection).await
             }
-            Command::Prune { url, keep, discard_epoch, plan, bucket } => {
-                prune(&bucket.open_to_change(&url)?, keep, &discard_epoch, plan).await
+            Command::Prune { url, keep, discard_epoch, plan, bucket, report } => {
+                prune(&bucket.open_to_change(&url)?, keep, &discard_epoch, plan, report).await
             }
-            Command::Forget { url, connection } => forget(&Bucket::url_of(&url)?, &connection).await,
+            Command::Forget { url, report, connection } => forget(&Bucket::url_of(&url)?, report, &connection).await,
             Command::Diverged(args) => super::diverged::run(args).await,
-            Command::Key { file } => {
+            Command::Key { file, report } => {
                 Keys::create(&offline()?, &file)?;
-                println!(
+                report.line(format_args!(
                     "{}: a new key. Keep a copy outside the cluster: without it, the backup cannot be restored",
                     file.display()
-                );
+                ));
+                report.document(json!({ "file": file.display().to_string() }));
                 Ok(())
             }
         }
     })
 }
 
-async fn drill(url: Option<String>, scratch: &Scratch, bucket: &BucketArgs, connection: &Connection) -> Result<()> {
+async fn drill(
+    url: Option<String>,
+    scratch: &Scratch,
+    bucket: &BucketArgs,
+    report: Report,
+    connection: &Connection,
+) -> Result<()> {
     let (env, source) = connect(connection).await?;
     let url = match url {
         Some(url) => url,
@@ -185,33 +210,45 @@ async fn drill(url: Option<String>, scratch: &Scratch, bucket: &BucketArgs, conn
     drill::report(&env, &source.log, &bucket, &outcome).await;
     let drilled = outcome?;
     for (serves, took) in &drilled.partitions {
-        println!("{}: restored in {:.1} s", describe(serves), took.as_secs_f64());
+        report.line(format_args!("{}: restored in {:.1} s", describe(serves), took.as_secs_f64()));
     }
-    println!(
+    report.line(format_args!(
         "{} equals the live data at version {}: {}, from the base of version {}. A restore takes about {:.1} s",
         bucket.url(),
         drilled.version,
         count(drilled.facts, "fact"),
         drilled.base,
         drilled.slowest().as_secs_f64()
-    );
+    ));
+    let partitions = drilled.partitions.iter();
+    let partitions =
+        partitions.map(|(serves, took)| json!({ "partition": describe(serves), "seconds": took.as_secs_f64() }));
+    report.document(json!({
+        "url": bucket.url(), "at": drilled.version.to_string(), "base": drilled.base.to_string(), "facts": drilled.facts,
+        "partitions": Vec::from_iter(partitions), "restore_seconds": drilled.slowest().as_secs_f64(),
+    }));
     Ok(())
 }
 
-async fn prune(bucket: &Bucket, keep: Duration, discarded: &[Epoch], is_plan: bool) -> Result<()> {
+async fn prune(bucket: &Bucket, keep: Duration, discarded: &[Epoch], is_plan: bool, report: Report) -> Result<()> {
     let pruned = prune::prune_discarding(&offline()?, bucket, keep, discarded, is_plan).await?;
     let verb = if is_plan { "would delete" } else { "deleted" };
     let (bases, objects) = (count(pruned.bases, "base"), count(pruned.objects, "other object"));
-    println!("{}: {verb} {bases} and {objects}, {}", bucket.url(), HumanBytes(pruned.bytes));
+    report.line(format_args!("{}: {verb} {bases} and {objects}, {}", bucket.url(), HumanBytes(pruned.bytes)));
     if pruned.bytes > 0 && bucket.url().contains("://") {
-        println!("a bucket with versioning frees that space only when its noncurrent versions expire");
+        report.line("a bucket with versioning frees that space only when its noncurrent versions expire");
     }
-    inspect::print_periods(&pruned.restorable);
-    inspect::print_forks(&pruned.forks);
+    inspect::print_periods(&pruned.restorable, report);
+    inspect::print_forks(&pruned.forks, report);
+    report.document(json!({
+        "url": bucket.url(), "applied": !is_plan, "bases": pruned.bases, "objects": pruned.objects, "bytes": pruned.bytes,
+        "restorable": inspect::periods_document(&pruned.restorable),
+        "forks": Vec::from_iter(pruned.forks.iter().map(ToString::to_string)),
+    }));
     Ok(())
 }
 
-async fn forget(url: &str, connection: &Connection) -> Result<()> {
+async fn forget(url: &str, report: Report, connection: &Connection) -> Result<()> {
     let (log, env) = connection.open_log().await?;
     let answers = log.ask_all(&LogBackupUpdate::Forget(url.to_owned()), env.now() + ANSWER_WITHIN).await;
     let mut known = answers.iter().flat_map(|(_, before)| before).flat_map(|before| &before.backups);
@@ -220,7 +257,8 @@ async fn forget(url: &str, connection: &Connection) -> Result<()> {
         bail!("{node} may still know the backup, so run this command again when it responds: {error}");
     }
     ensure!(was_known, "the cluster knows no backup in {url}: `beam status` lists its backups");
-    println!("the cluster no longer waits for {url}. A writer that still runs makes it known again");
+    report.line(format_args!("the cluster no longer waits for {url}. A writer that still runs makes it known again"));
+    report.document(json!({ "forgotten": url }));
     Ok(())
 }
 

@@ -22,14 +22,16 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("token revoke", "beam token revoke alice"),
     (
         "load",
-        "beam load facts.nt.zst more.ttl\nzcat facts.nq.gz | beam load --format nq -\nbeam load big.nt --batch 5000 --no-wait",
+        "beam load facts.nt.zst more.ttl\nzcat facts.nq.gz | beam load --format nq -\nbeam load big.nt --batch 5000 --no-wait\n\
+         beam load --url https://beam.example.org:7443 --token-file app.token people.ttl",
     ),
     (
         "query",
         "beam query 'SELECT ?s ?name { ?s <http://xmlns.com/foaf/0.1/name> ?name } LIMIT 10'\n\
-         beam query --format csv @report.rq > report.csv\n\
+         beam query --output csv @report.rq > report.csv\n\
          beam query --at recent 'ASK { <urn:a> ?p ?o }'\n\
-         beam query --at -10m 'SELECT * { <urn:a> ?p ?o }'",
+         beam query --at -10m 'SELECT * { <urn:a> ?p ?o }'\n\
+         beam query --url https://beam.example.org:7443 --token-file app.token 'ASK { ?s ?p ?o }'",
     ),
     ("update", "beam update 'INSERT DATA { <urn:a> <urn:knows> <urn:b> }'\nbeam update @changes.ru"),
     ("patch", "beam patch diverged.rdfp"),
@@ -63,9 +65,9 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("index drop", "beam index drop text --predicate rdfs:label"),
     (
         "validate",
-        "beam validate --shapes shapes.ttl\nbeam validate --shapes shapes.ttl --graph urn:people --at -1h --format ttl",
+        "beam validate --shapes shapes.ttl\nbeam validate --shapes shapes.ttl --graph urn:people --at -1h --output ttl",
     ),
-    ("inference check", "beam inference check\nbeam inference check --format csv"),
+    ("inference check", "beam inference check\nbeam inference check --output csv"),
     ("status", "beam status\nbeam status --output json\nbeam status --queries"),
     ("cancel", "beam cancel 5f0c9a1e7b3d2c48"),
     ("allow", "beam allow 9b1d6e0c44a7f352"),
@@ -77,7 +79,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("backup diverged", "beam backup diverged > diverged.rdfp\nbeam backup diverged --since 1.4711"),
     ("backup key", "beam backup key bucket.key"),
     ("verify-backup", "beam verify-backup s3://backups/db --key bucket.key"),
-    ("restore", "beam restore /backup/db --node log-va --data /var/lib/beam --to 123456"),
+    ("restore", "beam restore /backup/db --name log-va --data /var/lib/beam --to 123456"),
     ("erase", "beam erase --plan\nbeam erase --yes"),
     ("verify", "beam verify\nbeam verify --scan\nbeam verify --checksum --at -10m"),
     ("log info", "beam log info"),
@@ -91,7 +93,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("log return", "beam log return va"),
     ("log backup", "beam log backup /backup/log"),
     ("log verify-backup", "beam log verify-backup /backup/log"),
-    ("log restore", "beam log restore /backup/log --node log-va --data /var/lib/beam"),
+    ("log restore", "beam log restore /backup/log --name log-va --data /var/lib/beam"),
     ("log upgrade", "beam log upgrade 4 --plan"),
     ("log recover", "beam log recover\nbeam log recover --backup s3://backups/db"),
     ("log verify", "beam log verify --data /var/lib/beam"),
@@ -124,9 +126,9 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("topology zone", "beam topology zone > beam.example.zone"),
     (
         "completions",
-        "beam completions bash > ~/.local/share/bash-completion/completions/beam\n\
-         beam completions zsh > ~/.zfunc/_beam\n\
-         beam completions fish > ~/.config/fish/completions/beam.fish",
+        "d=~/.local/share/bash-completion/completions; mkdir -p $d && beam completions bash > $d/beam\n\
+         mkdir -p ~/.zfunc && beam completions zsh > ~/.zfunc/_beam\n\
+         mkdir -p ~/.config/fish/completions && beam completions fish > ~/.config/fish/completions/beam.fish",
     ),
     ("man", "beam man ~/.local/share/man/man1"),
 ];
@@ -177,22 +179,10 @@ mod tests {
         words[begin..end.map_or(words.len(), |end| begin + end)].to_vec()
     }
 
-    fn leaves(command: &clap::Command, path: &str, into: &mut BTreeSet<String>) {
-        for command in command.get_subcommands() {
-            let path = format!("{path} {}", command.get_name()).trim().to_owned();
-            leaves(command, &path, into);
-            // `beam backup` has subcommands, and also runs without one.
-            if !command.has_subcommands() || command.get_positionals().next().is_some() {
-                into.insert(path);
-            }
-        }
-    }
-
     #[test]
     fn every_command_has_examples_and_all_of_them_parse() {
         let command = super::super::command();
-        let mut commands = BTreeSet::new();
-        leaves(&command, "", &mut commands);
+        let commands = BTreeSet::from_iter(super::super::tests::all_commands().into_iter().map(|(path, _)| path));
         assert_eq!(commands, EXAMPLES.iter().map(|(path, _)| (*path).to_owned()).collect());
         for (path, examples) in EXAMPLES {
             for line in examples.lines() {

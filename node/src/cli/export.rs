@@ -6,6 +6,7 @@ use super::connect::{Connection, topology_at};
 use super::iri::{GraphUse, IriOption};
 use super::plural::count;
 use super::query::position_of;
+use super::report::Report;
 use super::signals::stop_signal;
 use super::sparql::prefixes_of;
 use super::{Exit, runtime};
@@ -23,6 +24,7 @@ use beam_wire::fact::GraphPattern;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Position, Term, TermId, Version};
 use futures::FutureExt;
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
+use serde_json::json;
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -50,6 +52,8 @@ pub struct Args {
     /// Read stopped views instead of a cluster: the data directory of a node, or a view's directory. Repeat it for each partition
     #[arg(long, value_name = "DIR")]
     data: Vec<PathBuf>,
+    #[command(flatten)]
+    report: Report,
     #[command(flatten)]
     connection: Connection,
 }
@@ -93,6 +97,11 @@ pub fn run(args: Args) -> Result<()> {
     if to_stdout && format == Format::Parquet {
         bail!("Parquet is written as a directory of files: name it, as in `beam export --format parquet facts`");
     }
+    if to_stdout && args.report.is_json() {
+        bail!(
+            "--output json is for the report, and stdout has the facts: name a file. For JSON-LD, use --format jsonld"
+        );
+    }
     let name = if to_stdout { "stdout".to_owned() } else { args.file.display().to_string() };
     let written = |error: std::io::Error| anyhow::Error::new(error).context(format!("cannot write {name}"));
     runtime()?.block_on(async {
@@ -134,7 +143,7 @@ pub fn run(args: Args) -> Result<()> {
             ExportError::Write(QuadsError::Output(error)) => written(error),
             ExportError::Write(error) => error.into(),
         })?;
-        report(graph.as_ref(), &name, facts, at, env.now() - began);
+        report(&args, graph.as_ref(), &name, facts, at, env.now() - began);
         Ok(())
     })
 }
@@ -187,7 +196,7 @@ async fn export_stopped(args: &Args, format: Format, mut target: Target, name: &
         Ok(error) => error.into(),
         Err(other) => other,
     })?;
-    report(graph.as_ref(), name, facts, at, env.now() - began);
+    report(args, graph.as_ref(), name, facts, at, env.now() - began);
     Ok(())
 }
 
@@ -200,8 +209,9 @@ fn past_version(at: &str) -> Result<Option<(Option<Epoch>, LogIndex)>> {
     }
 }
 
-fn report(graph: Option<&Term>, name: &str, facts: u64, at: Version, took: Duration) {
+fn report(args: &Args, graph: Option<&Term>, name: &str, facts: u64, at: Version, took: Duration) {
     let took = took.as_secs_f64();
+    args.report.document(json!({ "file": name, "facts": facts, "at": at.to_string(), "seconds": took }));
     let rate = HumanCount((facts as f64 / took.max(0.001)) as u64);
     eprintln!("{name}: {} of version {at} in {took:.1} s ({rate} facts/s)", count(facts, "fact"));
     if facts > 0 {

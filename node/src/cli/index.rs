@@ -3,6 +3,7 @@
 use super::connect::Connection;
 use super::iri::{IriOption, iri_of};
 use super::logging::note;
+use super::report::Report;
 use super::sparql::prefixes_of;
 use super::{Output, runtime};
 use anyhow::{Context, Result, ensure};
@@ -56,6 +57,8 @@ struct Target {
     #[arg(long, required = true, value_name = "IRI")]
     predicate: Vec<String>,
     #[command(flatten)]
+    report: Report,
+    #[command(flatten)]
     connection: Connection,
 }
 
@@ -69,23 +72,18 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         match args.command {
             Command::Add { target, analyzer, no_wait } => {
-                target
-                    .connection
-                    .with_client(async |client| add(client, &target.predicate, analyzer, no_wait).await)
-                    .await
+                target.connection.with_client(async |client| add(client, &target, analyzer, no_wait).await).await
             }
             Command::List { output, connection } => {
                 connection.with_client(async |client| list(client, output).await).await
             }
-            Command::Drop(target) => {
-                target.connection.with_client(async |client| remove(client, &target.predicate).await).await
-            }
+            Command::Drop(target) => target.connection.with_client(async |client| remove(client, &target).await).await,
         }
     })
 }
 
-async fn add(client: &Client, names: &[String], analyzer: Analyzer, no_wait: bool) -> Result<()> {
-    let predicates = predicates(names, &client.settings(Position::Latest).await?)?;
+async fn add(client: &Client, target: &Target, analyzer: Analyzer, no_wait: bool) -> Result<()> {
+    let predicates = predicates(&target.predicate, &client.settings(Position::Latest).await?)?;
     for predicate in &predicates {
         let version = client.set_text_index(predicate, analyzer).await?;
         eprintln!("<{predicate}> is searched by the analyzer {} from version {version} on", analyzer.name());
@@ -99,28 +97,30 @@ async fn add(client: &Client, names: &[String], analyzer: Analyzer, no_wait: boo
         }
         if no_wait || percent.is_none_or(|percent| percent == 100) {
             warn_of_silent(&indexes);
+            target.report.document(json!({ "added": predicates, "analyzer": analyzer.name(), "percent": percent }));
             return Ok(());
         }
         client.env().sleep(ASK_EVERY).await;
     }
 }
 
-async fn remove(client: &Client, names: &[String]) -> Result<()> {
+async fn remove(client: &Client, target: &Target) -> Result<()> {
     let settings = client.settings(Position::Latest).await?;
-    let predicates = predicates(names, &settings)?;
+    let predicates = predicates(&target.predicate, &settings)?;
     for predicate in &predicates {
         ensure!(
             settings.text_indexes.contains_key(predicate),
             "<{predicate}> has no text index: see `beam index list`. Nothing was changed"
         );
     }
-    for predicate in predicates {
+    for predicate in &predicates {
         eprintln!(
             "dropped the text index of <{predicate}> at version {}",
-            client.set_text_index(&predicate, None).await?
+            client.set_text_index(predicate, None).await?
         );
     }
     warn_of_silent(&client.text_indexes().await?);
+    target.report.document(json!({ "dropped": predicates }));
     Ok(())
 }
 

@@ -20,7 +20,7 @@ enum Command {
         #[arg(long, default_value = "latest", allow_hyphen_values = true)]
         at: String,
         /// Output format: table, json, csv, tsv or xml
-        #[arg(long, value_enum, hide_possible_values = true)]
+        #[arg(long = "output", value_enum, hide_possible_values = true)]
         format: Option<Format>,
         #[command(flatten)]
         connection: Connection,

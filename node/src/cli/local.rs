@@ -23,7 +23,7 @@ const NEXT_PORTS: u16 = 19;
 #[derive(clap::Args)]
 pub struct LocalGateway {
     /// The loopback address of the web page and the SPARQL endpoint; by default 127.0.0.1:7080, or the next free port
-    #[arg(long, value_name = "ADDRESS", value_parser = loopback)]
+    #[arg(long = "listen", alias = "http", value_name = "ADDRESS", value_parser = loopback)]
     http: Option<SocketAddr>,
     /// Serve no HTTP
     #[arg(long, conflicts_with_all = ["http", "allow_origin"])]
@@ -106,7 +106,7 @@ impl LocalGateway {
         options.controls = Some(controls);
         options.site.origins = self.origins.allow_origin.clone();
         let started = start_gateway(upstream, options, self.http.is_some()).await;
-        started.map_err(|error| with_port_hint(error.into(), "Choose another port with --http"))
+        started.map_err(|error| with_port_hint(error.into(), "Choose another port with --listen"))
     }
 }
 

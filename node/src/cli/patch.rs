@@ -2,11 +2,13 @@
 
 use super::connect::Connection;
 use super::plural::count;
+use super::report::Report;
 use super::runtime;
 use anyhow::{Context, Result};
 use beam_client::FactChange;
 use beam_rdf::read::is_stdin;
 use beam_rdf::read::patch::PatchReader;
+use serde_json::json;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -18,6 +20,8 @@ const TIMEOUT_SECONDS: &str = "300";
 pub struct Args {
     /// A patch as `beam backup diverged` writes it, plain or compressed; - reads stdin
     file: PathBuf,
+    #[command(flatten)]
+    report: Report,
     #[command(flatten)]
     connection: Connection,
 }
@@ -38,12 +42,18 @@ pub fn run(args: Args) -> Result<()> {
             }
         }
         if inserts + deletes == 0 {
-            println!("the patch has no changes");
+            args.report.line("the patch has no changes");
+            args.report.document(json!({ "at": null, "inserts": 0, "deletes": 0 }));
             return Ok(());
         }
 
         let version = transaction.commit().await?;
-        println!("committed at version {version}: {} and {}", count(inserts, "insert"), count(deletes, "delete"));
+        args.report.line(format_args!(
+            "committed at version {version}: {} and {}",
+            count(inserts, "insert"),
+            count(deletes, "delete")
+        ));
+        args.report.document(json!({ "at": version.to_string(), "inserts": inserts, "deletes": deletes }));
         Ok(())
     }))
 }

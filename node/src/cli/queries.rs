@@ -2,6 +2,7 @@
 
 use super::connect::Connection;
 use super::logging::note;
+use super::report::Report;
 use super::{Output, runtime};
 use anyhow::{Context, Result, ensure};
 use beam_control::health::excerpt;
@@ -24,13 +25,19 @@ pub struct CancelArgs {
     #[arg(value_parser = |id: &str| u64::from_str_radix(id, 16))]
     id: u64,
     #[command(flatten)]
+    report: Report,
+    #[command(flatten)]
     connection: Connection,
 }
 
 pub fn cancel(args: CancelArgs) -> Result<()> {
     let unknown = || format!("no query {:016x} is running: `beam status --queries` lists those that are", args.id);
     let (node, query) = runtime()?.block_on(ask(&args.connection, Some(args.id)))?.pop().with_context(unknown)?;
-    println!("cancelled the query of {} on {node} after {:.1?}", query.client, query.time);
+    args.report.line(format_args!("cancelled the query of {} on {node} after {:.1?}", query.client, query.time));
+    args.report.document(json!({
+        "cancelled": format!("{:016x}", args.id), "node": node, "client": query.client,
+        "time_ms": query.time.as_secs_f64() * 1e3,
+    }));
     Ok(())
 }
 

@@ -1,11 +1,12 @@
 //! `beam query`: runs a SPARQL query, and prints its result to stdout.
 
 use super::connect::Connection;
+use super::remote::{self, Gateway, Target};
 use super::sparql::Visible;
 use super::sparql::hint::{self, Caller};
 use super::{plan, runtime, sparql, table};
 use anyhow::{Context, Result, bail};
-use beam_client::{Answer, Client, Row, Scope, Statement, Term};
+use beam_client::{Answer, Client, QueryPlan, Row, Scope, Statement, Term};
 use beam_engine::{Request, Written};
 use beam_rdf::format::Format as TripleFormat;
 use beam_rdf::prefixes::Prefixes;
@@ -24,7 +25,7 @@ pub struct Args {
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     at: String,
     /// Output format: table for SELECT and ASK, ttl for CONSTRUCT and DESCRIBE by default. A table is printed when complete, other formats as rows arrive
-    #[arg(long, value_enum)]
+    #[arg(long = "output", value_enum)]
     format: Option<Format>,
     /// Print the version that was read, and the number of requests, to stderr
     #[arg(long)]
@@ -80,14 +81,23 @@ impl Format {
 /// Rows per write.
 const ROWS: usize = 1000;
 
-pub fn run(args: Args) -> Result<()> {
+impl Args {
+    /// Whether the text or the output needs the prefixes of the database.
+    fn needs_prefixes(&self, text: &str) -> bool {
+        matches!(self.format, None | Some(Format::Table | Format::Ttl)) || !Written::undeclared(text).is_empty()
+    }
+}
+
+pub fn run(args: Args, target: Option<Target>) -> Result<()> {
     let text = sparql::read(&args.sparql)?;
+    if let Some(target) = target {
+        return target.run(args.connection.limit(), async |gateway| through_gateway(&args, &text, gateway).await);
+    }
     runtime()?.block_on(args.connection.with_client(async |client| {
         let position = position_of(&args.at, client).await?;
-        let prints_names = matches!(args.format, None | Some(Format::Table | Format::Ttl));
         // The author knows the prefixes of today. A load stores its own after its facts.
         let of_prefixes = if let Position::Exact(version) = position { Position::AtLeast(version) } else { position };
-        let known = match prints_names || !Written::undeclared(&text).is_empty() {
+        let known = match args.needs_prefixes(&text) {
             true => sparql::known_prefixes(client, of_prefixes).await?,
             false => Prefixes::common(),
         };
@@ -110,6 +120,38 @@ pub fn run(args: Args) -> Result<()> {
     }))
 }
 
+async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<()> {
+    let when: When = args.at.parse().context("--at")?;
+    let known = match args.needs_prefixes(text) {
+        true => gateway.known_prefixes(if when == When::Latest { "latest" } else { "recent" }).await?,
+        false => Prefixes::common(),
+    };
+    let written = Written::new(text, Request::Query, &known);
+    // The gateway would count places in the text with its added prefixes, and would resolve relative IRIs against its own URL.
+    if let Some(mistake) = written.mistake() {
+        return Err(mistake.into());
+    }
+    if args.explain || args.analyze {
+        check_plan_format(args.format)?;
+        let parameters = [("at", args.at.as_str()), ("analyze", &args.analyze.to_string())];
+        let request = gateway.query(gateway.url_to_read("api/plan", args.visible, &parameters), written.complete());
+        return write_plan(&remote::plan(gateway, request).await?, args.analyze, args.format, written.prefixes());
+    }
+
+    let url = gateway.url_to_read("sparql", args.visible, &[("at", &args.at)]);
+    let response = gateway.read(gateway.query_for_result(url, written.complete())).await?;
+    let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
+    let version = header("beam-version").unwrap_or(&args.at).to_owned();
+    if let Some(time) = header("beam-time") {
+        eprintln!("reading version {version}, the newest at {time}");
+    }
+    let found = remote::read(gateway, response, async |rows| print(rows, args.format, written.prefixes()).await);
+    if found.await? == Found::Nothing {
+        hint::through_gateway(gateway, &written, args.visible, &version).await;
+    }
+    Ok(())
+}
+
 /// A query as its author wrote it, and as it is sent.
 pub struct Query<'a> {
     pub client: &'a Client,
@@ -127,18 +169,27 @@ impl Query<'_> {
 
     /// Prints the plan to stdout. `analyze` runs the query, and adds its measurements.
     pub async fn print_plan(&self, analyze: bool, format: Option<Format>) -> Result<()> {
-        if let Some(other) = format.filter(|format| ![Format::Table, Format::Json].contains(format)) {
-            bail!("a plan is printed with --format table or json, not {}", name(other));
-        }
+        check_plan_format(format)?;
         let found = self.client.explain_statement(&self.statement, self.position, analyze).await;
         let found = found.map_err(|error| sparql::explain(error, self.written))?;
-        let mut out = std::io::stdout().lock();
-        match format {
-            Some(Format::Json) => writeln!(out, "{:#}", plan::document(&found, analyze))?,
-            _ => plan::write(&mut out, &found, analyze, self.written.prefixes())?,
-        }
-        Ok(())
+        write_plan(&found, analyze, format, self.written.prefixes())
     }
+}
+
+fn check_plan_format(format: Option<Format>) -> Result<()> {
+    match format {
+        None | Some(Format::Table | Format::Json) => Ok(()),
+        Some(other) => bail!("a plan is printed with --output table or json, not {}", name(other)),
+    }
+}
+
+fn write_plan(found: &QueryPlan, analyzed: bool, format: Option<Format>, prefixes: &Prefixes) -> Result<()> {
+    let mut out = std::io::stdout().lock();
+    match format {
+        Some(Format::Json) => writeln!(out, "{:#}", plan::document(found, analyzed))?,
+        _ => plan::write(&mut out, found, analyzed, prefixes)?,
+    }
+    Ok(())
 }
 
 /// The position that `--at` names. For a time, a note says which version that is.
@@ -159,11 +210,29 @@ pub enum Found {
     Something,
 }
 
+/// The result of a query while it arrives, from an api node or from a gateway.
+pub trait Results {
+    fn shape(&self) -> &Shape;
+
+    /// The next row or triple; none at the end of a complete result.
+    async fn next(&mut self) -> Result<Option<Row>>;
+}
+
+impl Results for Answer {
+    fn shape(&self) -> &Shape {
+        Answer::shape(self)
+    }
+
+    async fn next(&mut self) -> Result<Option<Row>> {
+        Ok(Answer::next(self).await?)
+    }
+}
+
 /// Prints a result to stdout. The prefixes are for tables and Turtle.
-pub async fn print(answer: &mut Answer, format: Option<Format>, prefixes: &Prefixes) -> Result<Found> {
+pub async fn print(answer: &mut impl Results, format: Option<Format>, prefixes: &Prefixes) -> Result<Found> {
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let shape = answer.shape().clone();
-    let mut is_empty = answer.boolean() != Some(true);
+    let mut is_empty = shape != Shape::Boolean(true);
     let mut may_be_count = matches!(shape, Shape::Solutions { .. });
     let mut next = async || {
         let row = answer.next().await?;
@@ -187,7 +256,7 @@ pub async fn print(answer: &mut Answer, format: Option<Format>, prefixes: &Prefi
                 Some(Format::Rdf) => TripleFormat::RdfXml,
                 Some(other) => {
                     bail!(
-                        "CONSTRUCT and DESCRIBE return triples: use --format ttl, nt, jsonld or rdf, not {}",
+                        "CONSTRUCT and DESCRIBE return triples: use --output ttl, nt, jsonld or rdf, not {}",
                         name(other)
                     )
                 }
@@ -244,7 +313,7 @@ fn rows(format: Option<Format>) -> Result<Option<RowFormat>> {
         Some(Format::Tsv) => Some(RowFormat::Tsv),
         Some(Format::Xml) => Some(RowFormat::Xml),
         Some(other) => {
-            bail!("SELECT and ASK return rows: use --format table, json, csv, tsv or xml, not {}", name(other))
+            bail!("SELECT and ASK return rows: use --output table, json, csv, tsv or xml, not {}", name(other))
         }
     })
 }

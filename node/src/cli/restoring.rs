@@ -1,6 +1,7 @@
 //! What all backup commands share: their arguments, and how a data directory is created completely or not at all.
 
 use super::connect::Connection;
+use super::report::Report;
 use anyhow::{Context, Result, ensure};
 use beam_disk::private;
 use beam_wire::Name;
@@ -12,6 +13,8 @@ pub struct BackupArgs {
     /// The directory of the backup; created if it does not exist
     pub directory: PathBuf,
     #[command(flatten)]
+    pub report: Report,
+    #[command(flatten)]
     pub connection: Connection,
 }
 
@@ -19,6 +22,8 @@ pub struct BackupArgs {
 pub struct VerifyArgs {
     /// The directory of the backup
     pub directory: PathBuf,
+    #[command(flatten)]
+    pub report: Report,
 }
 
 #[derive(clap::Args)]
@@ -32,11 +37,13 @@ pub struct RestoreArgs {
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     pub topology: PathBuf,
     /// The node to create data for
-    #[arg(long, value_name = "NAME")]
+    #[arg(long = "name", alias = "node", value_name = "NAME")]
     pub node: Name,
     /// The data directory of that node
     #[arg(long, value_name = "DIR")]
     pub data: PathBuf,
+    #[command(flatten)]
+    pub report: Report,
 }
 
 /// A directory below a node's data directory that is being created. It gets its final name once it is complete.

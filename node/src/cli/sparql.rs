@@ -7,11 +7,12 @@ use beam_client::{Client, ClientError, Position, Settings, Statement};
 use beam_engine::{Written, decode};
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::Code;
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::Path;
 
 /// Which facts a text reads.
-#[derive(clap::Args, Clone, Copy)]
+#[derive(clap::Args, Clone, Copy, Default)]
 pub struct Visible {
     /// Read all graphs as one default graph; by default the setting of the database decides (`beam config`)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
@@ -64,9 +65,14 @@ pub async fn known_prefixes(client: &Client, position: Position) -> Result<Prefi
 
 /// The same for settings that have been read.
 pub fn prefixes_of(settings: Settings) -> Prefixes {
+    with_common_prefixes(settings.prefixes)
+}
+
+/// The prefixes of a database, and the common ones whose names it does not use.
+pub fn with_common_prefixes(own: BTreeMap<String, String>) -> Prefixes {
     let mut prefixes = Prefixes::common();
     // The last declaration wins when several names have one namespace, and the empty name says least.
-    let (unnamed, named): (Vec<_>, Vec<_>) = settings.prefixes.into_iter().partition(|(name, _)| name.is_empty());
+    let (unnamed, named): (Vec<_>, Vec<_>) = own.into_iter().partition(|(name, _)| name.is_empty());
     for (name, namespace) in unnamed.iter().chain(named.iter().rev()) {
         prefixes.declare(name, namespace);
     }

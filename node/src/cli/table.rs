@@ -65,7 +65,7 @@ impl Rows {
             1 => "1 row".to_owned(),
             count => format!("{count} rows"),
         };
-        let advice = "long values are cut to the width of the terminal: --format tsv or | less -S show them whole";
+        let advice = "long values are cut to the width of the terminal: --output tsv or | less -S show them whole";
         Ok(if is_cut { format!("{rows}; {advice}") } else { rows })
     }
 }
@@ -129,7 +129,7 @@ mod tests {
         assert!(lines.iter().all(|line| line.width() <= 44), "{lines:?}");
         assert_eq!(lines[1], format!("{:20}  {}…", "1", &text[..19]));
         assert_eq!(lines[2], "<http://e…source/42>  日本語日本語日本語…");
-        assert!(note.starts_with("2 rows; long values are cut") && note.contains("--format tsv"), "{note}");
+        assert!(note.starts_with("2 rows; long values are cut") && note.contains("--output tsv"), "{note}");
         let (lines, note) = print(&rows, None);
         assert!(lines[1].ends_with(text) && lines[2].starts_with(iri), "nothing is cut elsewhere");
         assert_eq!(note, "2 rows");

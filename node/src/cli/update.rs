@@ -1,6 +1,7 @@
 //! `beam update`: runs a SPARQL update as one transaction.
 
 use super::connect::Connection;
+use super::remote::{self, Gateway, Target};
 use super::sparql::Visible;
 use super::sparql::hint::{self, Caller};
 use super::{Output, runtime, sparql};
@@ -8,6 +9,9 @@ use anyhow::{Result, ensure};
 use beam_client::{Client, Effect, Outcome, Position, Statement, Version};
 use beam_engine::{Request, Written};
 use beam_rdf::prefixes::Prefixes;
+use reqwest::Method;
+use reqwest::header::CONTENT_TYPE;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 #[derive(clap::Args)]
@@ -26,8 +30,11 @@ pub struct Args {
     connection: Connection,
 }
 
-pub fn run(args: Args) -> Result<()> {
+pub fn run(args: Args, target: Option<Target>) -> Result<()> {
     let text = sparql::read(&args.sparql)?;
+    if let Some(target) = target {
+        return target.run(args.connection.limit(), async |gateway| through_gateway(&args, &text, gateway).await);
+    }
     runtime()?.block_on(args.connection.with_client(async |client| {
         let known = match Written::undeclared(&text).is_empty() {
             true => Prefixes::common(),
@@ -46,6 +53,51 @@ pub fn run(args: Args) -> Result<()> {
         }
         Ok(())
     }))
+}
+
+/// What a gateway says of an update. One that was sent twice is not counted.
+#[derive(Deserialize)]
+struct Updated {
+    version: String,
+    inserted: Option<u64>,
+    deleted: Option<u64>,
+    exact: bool,
+}
+
+async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<()> {
+    let known = match Written::undeclared(text).is_empty() {
+        true => Prefixes::common(),
+        false => gateway.known_prefixes("latest").await?,
+    };
+    let written = Written::new(text, Request::Update, &known);
+    // The gateway would count places in the text with its added prefixes, and would resolve relative IRIs against its own URL.
+    if let Some(mistake) = written.mistake() {
+        return Err(mistake.into());
+    }
+    let request = gateway
+        .request(Method::POST, gateway.url_to_read("sparql", args.visible, &[]))
+        .header(CONTENT_TYPE, "application/sparql-update")
+        .header("prefer", if args.archived { "return=representation, archived" } else { "return=representation" })
+        .body(written.complete());
+    let response =
+        gateway.write(request).await.map_err(|failure| failure.renaming("`Prefer: archived`", "--archived"))?;
+
+    let Updated { version, inserted, deleted, exact } = remote::json(gateway, response).await?;
+    let effect = inserted.zip(deleted).map(|(inserted, deleted)| Effect { inserted, deleted, exact });
+    let outcome = Outcome { version: remote::version_of(gateway, &version)?, attempts: 1 };
+    match args.output {
+        Output::Table => println!("{}", text_of(&outcome, effect)),
+        Output::Json => {
+            let mut document = document(&outcome, effect);
+            // A gateway does not say how many there were.
+            document["attempts"] = Value::Null;
+            println!("{document}");
+        }
+    }
+    if let Some(Effect { inserted: 0, deleted: 0, .. }) = effect {
+        hint::through_gateway(gateway, &written, args.visible, &version).await;
+    }
+    Ok(())
 }
 
 /// Runs an update, prints to stdout what it did, and returns its version.

@@ -26,8 +26,8 @@ pub struct Args {
     /// The version to check, as in `beam query`
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     at: String,
-    /// A table for people, or the standard report in a format of RDF
-    #[arg(long, value_enum, default_value = "table")]
+    /// A table for people, or the standard report in a format of RDF; json is JSON-LD
+    #[arg(long = "output", value_enum, default_value = "table")]
     format: Format,
     #[command(flatten)]
     connection: Connection,
@@ -40,7 +40,7 @@ enum Format {
     Ttl,
     #[value(alias = "ntriples")]
     Nt,
-    #[value(alias = "json")]
+    #[value(name = "json", alias = "jsonld")]
     Jsonld,
     #[value(alias = "rdfxml")]
     Rdf,

@@ -3,6 +3,7 @@
 use super::{offline, text_of};
 use crate::cli::bucket::BucketArgs;
 use crate::cli::plural::count;
+use crate::cli::report::Report;
 use anyhow::{Result, bail, ensure};
 use beam_backup::bucket::{Bucket, Keys, key_name};
 use beam_backup::continuous::catalog::{Catalog, Goal, Restorable};
@@ -11,25 +12,34 @@ use beam_backup::continuous::verify;
 use beam_wire::Version;
 use beam_wire::env::Env;
 use indicatif::ProgressBar;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// Prints what can be restored. Fails unless that includes the newest version.
-pub async fn list(url: &str, args: &BucketArgs) -> Result<()> {
+pub async fn list(url: &str, args: &BucketArgs, report: Report) -> Result<()> {
     let env = offline()?;
     let bucket = args.open(url)?;
     let mut catalog = Catalog::of_backup(&env, &bucket, None).await?;
     let incomplete = catalog.remove_incomplete_bases(&env, &bucket).await?;
     for (base, fault) in &incomplete {
-        println!("the base of version {} is incomplete: {fault}", base.version);
+        report.line(format_args!("the base of version {} is incomplete: {fault}", base.version));
     }
 
-    print_periods(&catalog.periods());
+    print_periods(&catalog.periods(), report);
     for (from, to) in catalog.obscured_times() {
-        println!("a clock was wrong, so --to needs a version instead of a time from about {from} to {to}");
+        report.line(format_args!(
+            "a clock was wrong, so --to needs a version instead of a time from about {from} to {to}"
+        ));
     }
-    print_forks(&catalog.forks());
-    print_keys(&env, &bucket, &catalog, &args.keys).await?;
+    print_forks(&catalog.forks(), report);
+    print_keys(&env, &bucket, &catalog, &args.keys, report).await?;
+    let bases =
+        incomplete.iter().map(|(base, fault)| json!({ "at": base.version.to_string(), "why": fault.to_string() }));
+    report.document(json!({
+        "restorable": periods_document(&catalog.periods()), "incomplete_bases": Vec::from_iter(bases),
+        "forks": Vec::from_iter(catalog.forks().iter().map(ToString::to_string)),
+    }));
     if !incomplete.is_empty() && catalog.locate(&env, &bucket, Goal::Latest).await.is_err() {
         bail!("no complete base leads to the newest version. A writer that follows the cluster repairs that");
     }
@@ -37,23 +47,31 @@ pub async fn list(url: &str, args: &BucketArgs) -> Result<()> {
 }
 
 /// `beam verify-backup` for a continuous backup.
-pub async fn verify(target: &Path, args: &BucketArgs) -> Result<()> {
+pub async fn verify(target: &Path, args: &BucketArgs, report: Report) -> Result<()> {
     let env = offline()?;
     let bucket = args.open(text_of(target)?)?;
     let catalog = Catalog::of_backup(&env, &bucket, None).await?;
     let progress = ProgressBar::new(0);
-    let report = |read, all| {
+    let show = |read, all| {
         progress.set_length(all);
         progress.set_position(read);
     };
-    let verified = verify::verify(&env, &bucket, &catalog, report).await;
+    let verified = verify::verify(&env, &bucket, &catalog, show).await;
     progress.finish_and_clear();
     let verified = verified?;
-    verified.damage.iter().for_each(|damage| println!("{damage}"));
+    verified.damage.iter().for_each(|damage| report.line(damage));
     if verified.of_other_keys > 0 {
         let objects = count(verified.of_other_keys, "object");
-        println!("not read: {objects} of other keys. That is no damage: add a --key for each key to read them");
+        report.line(format_args!(
+            "not read: {objects} of other keys. That is no damage: add a --key for each key to read them"
+        ));
     }
+    let is_intact = verified.damage.is_empty() && catalog.check_newest().is_ok();
+    report.document(json!({
+        "intact": is_intact, "objects": verified.objects, "objects_of_other_keys": verified.of_other_keys,
+        "damage": Vec::from_iter(verified.damage.iter().map(|damage| json!({ "why": damage.to_string() }))),
+        "restorable": is_intact.then(|| periods_document(&catalog.periods())),
+    }));
     ensure!(
         verified.damage.is_empty(),
         "{} of {} are damaged or missing. `beam backup drill` shows whether the newest version needs them, and a running \
@@ -62,30 +80,38 @@ pub async fn verify(target: &Path, args: &BucketArgs) -> Result<()> {
         count(verified.objects, "object")
     );
     catalog.check_newest()?;
-    println!("intact: {}", count(verified.objects - verified.of_other_keys, "object"));
-    print_periods(&catalog.periods());
-    print_keys(&env, &bucket, &catalog, &args.keys).await
+    report.line(format_args!("intact: {}", count(verified.objects - verified.of_other_keys, "object")));
+    print_periods(&catalog.periods(), report);
+    print_keys(&env, &bucket, &catalog, &args.keys, report).await
 }
 
-pub fn print_periods(periods: &[Restorable]) {
-    periods.iter().for_each(|period| println!("restorable: {period}"));
+pub fn print_periods(periods: &[Restorable], report: Report) {
+    periods.iter().for_each(|period| report.line(format_args!("restorable: {period}")));
     if periods.is_empty() {
-        println!("nothing can be restored yet: the backup has no complete base");
+        report.line("nothing can be restored yet: the backup has no complete base");
     }
 }
 
-pub fn print_forks(forks: &[Version]) {
+/// The same for programs.
+pub fn periods_document(periods: &[Restorable]) -> Value {
+    let document = |Restorable { epoch, first, last, from, to }: &Restorable| {
+        json!({
+            "first": format!("{epoch}.{first}"), "last": format!("{epoch}.{last}"), "from": from.to_string(), "to": to.to_string(),
+        })
+    };
+    periods.iter().map(document).collect()
+}
+
+pub fn print_forks(forks: &[Version], report: Report) {
     for fork in forks {
-        println!(
-            "another cluster has archived up to version {fork}, which only a restore with --to {fork} gives. Pruning keeps \
+        report.line(format_args!("another cluster has archived up to version {fork}, which only a restore with --to {fork} gives. Pruning keeps \
              that branch, unless it gets --discard-epoch {}",
-            fork.epoch
-        );
+            fork.epoch));
     }
 }
 
 /// Prints what each key restores by itself, if the backup has several.
-async fn print_keys(env: &Env, bucket: &Bucket, catalog: &Catalog, files: &[PathBuf]) -> Result<()> {
+async fn print_keys(env: &Env, bucket: &Bucket, catalog: &Catalog, files: &[PathBuf], report: Report) -> Result<()> {
     let by_key = if files.is_empty() { BTreeMap::new() } else { periods_by_key(env, bucket, catalog).await? };
     if by_key.len() < 2 {
         return Ok(());
@@ -99,7 +125,7 @@ async fn print_keys(env: &Env, bucket: &Bucket, catalog: &Catalog, files: &[Path
         let file = given.get(key).map_or("not given", String::as_str);
         let periods: Vec<String> = periods.iter().map(ToString::to_string).collect();
         let what = if periods.is_empty() { "nothing".to_owned() } else { periods.join(", and ") };
-        println!("key {} ({file}) restores {what}", key_name(key));
+        report.line(format_args!("key {} ({file}) restores {what}", key_name(key)));
     }
     Ok(())
 }

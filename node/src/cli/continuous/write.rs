@@ -1,9 +1,10 @@
 //! `beam backup URL`: writes a continuous backup, once or for as long as it runs.
 
-use super::inspect::print_periods;
+use super::inspect::{periods_document, print_periods};
 use super::{Args, connect, text_of};
 use crate::cli::logging::note;
 use crate::cli::plural::count;
+use crate::cli::report::Report;
 use crate::cli::service;
 use crate::cli::signals::StopSignals;
 use anyhow::{Result, ensure};
@@ -16,6 +17,7 @@ use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::time::parse_duration;
 use indicatif::HumanBytes;
+use serde_json::json;
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -52,7 +54,7 @@ pub async fn write(args: Args) -> Result<()> {
     let writing = async {
         match args.follow {
             true => follow(&env, &source, &bucket, &options).await,
-            false => update(&env, &source, &bucket, &options).await,
+            false => update(&env, &source, &bucket, &options, args.report).await,
         }
     };
     tokio::select! { biased;
@@ -74,14 +76,34 @@ async fn follow(env: &Env, source: &Source<RemoteViews>, bucket: &Bucket, option
     }
 }
 
-async fn update(env: &Env, source: &Source<RemoteViews>, bucket: &Bucket, options: &WriterOptions) -> Result<()> {
+async fn update(
+    env: &Env,
+    source: &Source<RemoteViews>,
+    bucket: &Bucket,
+    options: &WriterOptions,
+    report: Report,
+) -> Result<()> {
     let updated = Box::pin(writer::update(env, source, bucket, options)).await?;
-    println!("{}: added {}, {}", bucket.url(), count(updated.entries, "log entry"), HumanBytes(updated.bytes));
-    if let Some(base) = updated.base {
+    report.line(format_args!(
+        "{}: added {}, {}",
+        bucket.url(),
+        count(updated.entries, "log entry"),
+        HumanBytes(updated.bytes)
+    ));
+    if let Some(base) = &updated.base {
         let new = HumanBytes(base.uploaded_bytes);
-        println!("added a base of version {}: {}, of which {new} are new", base.name.version, HumanBytes(base.bytes));
+        report.line(format_args!(
+            "added a base of version {}: {}, of which {new} are new",
+            base.name.version,
+            HumanBytes(base.bytes)
+        ));
     }
-    print_periods(&Catalog::load(env, bucket).await?.periods());
+    let periods = Catalog::load(env, bucket).await?.periods();
+    print_periods(&periods, report);
+    report.document(json!({
+        "added_entries": updated.entries, "added_bytes": updated.bytes, "restorable": periods_document(&periods),
+        "added_base": updated.base.map(|base| base.name.version.to_string()),
+    }));
     Ok(())
 }
 

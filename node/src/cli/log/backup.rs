@@ -7,7 +7,7 @@ use crate::node::{begin_body, log_options};
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::manifest::Manifest;
 use beam_backup::restore::{Restored, Target, restore};
-use beam_backup::verify::verify;
+use beam_backup::verify::{Damage, verify};
 use beam_backup::write::{Added, back_up};
 use beam_disk::Directory;
 use beam_log::types::LogNode;
@@ -16,6 +16,7 @@ use beam_wire::env::dns::Resolver;
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{LogIndex, Role};
 use indicatif::{HumanBytes, ProgressBar};
+use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +36,7 @@ pub async fn backup(args: BackupArgs) -> Result<()> {
     let added = added?;
     let seconds = (env.now() - began).as_secs_f64();
     let last = added.last.map_or("none".to_owned(), |last| last.to_string());
-    println!(
+    args.report.line(format_args!(
         "{}: last log entry: {last}; added {}, {} in {} of {} ({:.1} s, {}/s)",
         args.directory.display(),
         count(added.entries, "entry"),
@@ -44,7 +45,10 @@ pub async fn backup(args: BackupArgs) -> Result<()> {
         HumanBytes(added.bytes),
         seconds,
         HumanBytes((added.entry_bytes as f64 / seconds.max(0.001)) as u64)
-    );
+    ));
+    args.report.document(json!({
+        "last": added.last, "added_entries": added.entries, "added_bytes": added.bytes, "seconds": seconds,
+    }));
     Ok(())
 }
 
@@ -59,10 +63,18 @@ pub async fn verify_backup(args: VerifyArgs) -> Result<()> {
     .await;
     progress.finish_and_clear();
     let found = found?;
-    println!("{}", describe(&found.manifest));
+    args.report.line(describe(&found.manifest));
     for damage in &found.damage {
-        println!("damaged: {}, entries {} to {}: {}", damage.file, damage.first, damage.last, damage.why);
+        args.report.line(format_args!(
+            "damaged: {}, entries {} to {}: {}",
+            damage.file, damage.first, damage.last, damage.why
+        ));
     }
+    args.report.document(json!({
+        "intact": found.damage.is_empty(), "cluster": found.manifest.cluster, "epoch": found.manifest.epoch(),
+        "first": found.manifest.first, "last": found.manifest.last(), "files": found.manifest.chunks.len(),
+        "damage": Vec::from_iter(found.damage.iter().map(|damage| damage_document("", damage))),
+    }));
     if let Some(first) = found.damage.first() {
         bail!(
             "damaged: {} of {}. The log can be restored up to entry {} only",
@@ -71,8 +83,13 @@ pub async fn verify_backup(args: VerifyArgs) -> Result<()> {
             first.first.0.saturating_sub(1)
         );
     }
-    println!("intact: {}", count(found.manifest.chunks.len() as u64, "file"));
+    args.report.line(format_args!("intact: {}", count(found.manifest.chunks.len() as u64, "file")));
     Ok(())
+}
+
+/// A damaged file of the log, for programs. `directory` stands before its name.
+pub fn damage_document(directory: &str, damage: &Damage) -> Value {
+    json!({ "file": format!("{directory}{}", damage.file), "first": damage.first, "last": damage.last, "why": damage.why })
 }
 
 fn describe(manifest: &Manifest) -> String {
@@ -95,15 +112,15 @@ pub async fn restore_backup(args: RestoreArgs) -> Result<()> {
     ensure!(node.has_role(Role::Log), "{} is not a log node in {}", args.node, args.topology.display());
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     let made = make_log(&env, &topology, node, &args.directory, &args.data, args.to.map(LogIndex)).await?;
-    println!(
-        "{}: log entries {} to {}, in epoch {}. Start {} with it first, then all other log nodes and all views with empty \
+    args.report.line(format_args!("{}: log entries {} to {}, in epoch {}. Start {} with it first, then all other log nodes and all views with empty \
          directories, and make the log nodes voters: beam log recover",
         args.data.join("log").display(),
         made.first,
         made.kept,
         made.epoch,
-        args.node
-    );
+        args.node));
+    args.report
+        .document(json!({ "node": args.node, "log": { "first": made.first, "last": made.kept, "epoch": made.epoch } }));
     Ok(())
 }
 

@@ -2,12 +2,14 @@
 
 use super::super::plural::count;
 use super::super::{Exit, UNHEALTHY};
+use crate::cli::report::Report;
 use anyhow::{Context, Result, bail};
 use beam_disk::Directory;
 use beam_log::recovery::rebuild;
 use beam_log::storage::verify;
 use beam_log::storage::verify::Progress;
 use indicatif::{ProgressBar, ProgressStyle};
+use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -16,6 +18,8 @@ pub struct Verify {
     /// The data directory of the node
     #[arg(long, value_name = "DIR")]
     data: PathBuf,
+    #[command(flatten)]
+    report: Report,
 }
 
 #[derive(clap::Args)]
@@ -26,6 +30,8 @@ pub struct Rebuild {
     /// Delete the damaged files instead of archiving them, if the disk has no room for a second log
     #[arg(long)]
     delete: bool,
+    #[command(flatten)]
+    report: Report,
 }
 
 pub fn verify(args: Verify) -> Result<()> {
@@ -39,9 +45,17 @@ pub fn verify(args: Verify) -> Result<()> {
     bar.finish_and_clear();
     let found = found?;
     for damage in &found.damages {
-        println!("{damage}");
+        args.report.line(damage);
     }
-    println!("intact: {} in {}", count(found.entries, "entry"), count(found.segments as u64, "segment"));
+    args.report.line(format_args!(
+        "intact: {} in {}",
+        count(found.entries, "entry"),
+        count(found.segments as u64, "segment")
+    ));
+    args.report.document(json!({
+        "intact": found.damages.is_empty(), "entries": found.entries, "segments": found.segments,
+        "damage": Vec::from_iter(found.damages.iter().map(ToString::to_string)),
+    }));
     match found.damages.len() {
         0 => Ok(()),
         n => bail!(Exit {
@@ -59,18 +73,24 @@ pub fn rebuild(args: Rebuild) -> Result<()> {
     let log = args.data.join("log");
     match rebuilt.archived.len() {
         0 => {}
-        n => println!(
+        n => args.report.line(format_args!(
             "archived {} ({} MiB) as {}; delete them when they are no longer needed",
             count(n as u64, "file"),
             rebuilt.bytes >> 20,
             log.join("aside-rebuilt-*").display()
-        ),
+        )),
     }
     match rebuilt.former.raft_id {
-        Some(id) => println!("the log is empty; the node was member {id:x}, and gets a new Raft id"),
-        None => println!("the log is empty; its former Raft id is unreadable, and the node gets a new one"),
+        Some(id) => {
+            args.report.line(format_args!("the log is empty; the node was member {id:x}, and gets a new Raft id"))
+        }
+        None => args.report.line("the log is empty; its former Raft id is unreadable, and the node gets a new one"),
     }
-    println!("start the node: it replaces its former member, and copies the log from the other log nodes");
+    args.report.line("start the node: it replaces its former member, and copies the log from the other log nodes");
+    args.report.document(json!({
+        "archived_files": rebuilt.archived.len(), "bytes": rebuilt.bytes,
+        "former_raft_id": rebuilt.former.raft_id.map(|id| format!("{id:x}")),
+    }));
     Ok(())
 }
 

@@ -1,14 +1,16 @@
 //! `beam log read`, `append` and `truncate`: the entries of the log.
 
 use crate::cli::connect::Connection;
+use crate::cli::report::Report;
 use anyhow::{Context, Result};
 use beam_wire::LogIndex;
 use beam_wire::command::{Command as Entry, ERASURE, Stamp};
 use beam_wire::message::log;
 use bytes::Bytes;
+use serde_json::{Value, json};
 use std::io::Read;
 
-pub async fn read(from: u64, count: Option<u64>, follow: bool, connection: Connection) -> Result<()> {
+pub async fn read(from: u64, count: Option<u64>, follow: bool, report: Report, connection: Connection) -> Result<()> {
     let (log, env) = connection.open_log().await?;
     let mut entries = log.read(None, LogIndex(from), follow);
     let mut left = count.unwrap_or(u64::MAX);
@@ -26,6 +28,7 @@ pub async fn read(from: u64, count: Option<u64>, follow: bool, connection: Conne
         for (offset, entry) in chunk.entries.iter().enumerate().take(left.try_into().unwrap_or(usize::MAX)) {
             let index = LogIndex(chunk.first.0 + offset as u64);
             match entry {
+                entry if report.is_json() => println!("{}", document(index, entry)),
                 log::Entry::Skip => println!("{index}\tskip"),
                 log::Entry::Data { origin, body } => {
                     let stamp = Stamp::split(body).map(|(Stamp { time, writer }, _)| format!("\t{time} by {writer}"));
@@ -37,6 +40,19 @@ pub async fn read(from: u64, count: Option<u64>, follow: bool, connection: Conne
         }
     }
     Ok(())
+}
+
+/// An entry for programs. Each has a line of its own, because `--follow` has no end.
+fn document(index: LogIndex, entry: &log::Entry) -> Value {
+    let log::Entry::Data { origin, body } = entry else {
+        return json!({ "version": 1, "index": index, "entry": "skip" });
+    };
+    let stamp = Stamp::split(body).map(|(Stamp { time, writer }, _)| (time.to_string(), writer.to_string()));
+    let (time, writer) = stamp.unzip();
+    json!({
+        "version": 1, "index": index, "entry": describe(body), "time": time, "writer": writer,
+        "origin": format!("{}:{:x}:{}", origin.node, origin.boot, origin.sequence),
+    })
 }
 
 /// Decodes an entry for people; the log itself never does.
@@ -85,7 +101,7 @@ fn describe(body: &[u8]) -> String {
     }
 }
 
-pub async fn append(body: String, connection: Connection) -> Result<()> {
+pub async fn append(body: String, report: Report, connection: Connection) -> Result<()> {
     let body = if body == "-" {
         let mut bytes = vec![];
         std::io::stdin().read_to_end(&mut bytes).context("cannot read stdin")?;
@@ -95,18 +111,20 @@ pub async fn append(body: String, connection: Connection) -> Result<()> {
     };
     let (log, env) = connection.open_log().await?;
     for version in log.append(vec![body], env.now() + connection.limit()).await? {
-        println!("{version}");
+        report.line(version);
+        report.document(json!({ "at": version.to_string() }));
     }
     Ok(())
 }
 
-pub async fn truncate(before: u64, connection: Connection) -> Result<()> {
+pub async fn truncate(before: u64, report: Report, connection: Connection) -> Result<()> {
     let (log, env) = connection.open_log().await?;
     let deadline = env.now() + connection.limit();
     let epoch = log.tail(false, deadline).await?.epoch;
     let version = log.discard(epoch, LogIndex(before), deadline).await?;
-    println!(
+    report.line(format_args!(
         "truncated before entry {before} at version {version}; each log node deletes whole segments, so some older entries may remain"
-    );
+    ));
+    report.document(json!({ "truncated_before": before, "at": version.to_string() }));
     Ok(())
 }

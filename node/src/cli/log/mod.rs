@@ -11,6 +11,7 @@ mod upgrade;
 
 use super::confirm::ChangeOptions;
 use super::connect::Connection;
+use super::report::Report;
 use super::restoring::{BackupArgs, RestoreArgs, VerifyArgs};
 use super::{Output, runtime};
 use anyhow::Result;
@@ -111,7 +112,7 @@ enum Command {
     Verify(disk::Verify),
     /// Archive this machine's damaged log, so that its node rejoins with an empty one. Stop the node first
     Rebuild(disk::Rebuild),
-    /// Print committed entries
+    /// Print committed entries; with --output json, one object a line
     Read {
         /// The first index
         #[arg(long, default_value_t = 0)]
@@ -123,12 +124,16 @@ enum Command {
         #[arg(long)]
         follow: bool,
         #[command(flatten)]
+        report: Report,
+        #[command(flatten)]
         connection: Connection,
     },
     /// Append one entry as it is, for tests. Views reject entries that are no commands
     Append {
         /// The entry; - reads it from stdin
         body: String,
+        #[command(flatten)]
+        report: Report,
         #[command(flatten)]
         connection: Connection,
     },
@@ -138,6 +143,8 @@ enum Command {
         /// The lowest index to keep
         #[arg(value_name = "INDEX")]
         before: u64,
+        #[command(flatten)]
+        report: Report,
         #[command(flatten)]
         connection: Connection,
     },
@@ -169,9 +176,11 @@ pub fn run(args: Args) -> Result<()> {
             Command::Restore(args) => backup::restore_backup(args).await,
             Command::Upgrade(args) => upgrade::run(args).await,
             Command::Recover(args) => recover::run(args).await,
-            Command::Read { from, count, follow, connection } => entries::read(from, count, follow, connection).await,
-            Command::Append { body, connection } => entries::append(body, connection).await,
-            Command::Truncate { before, connection } => entries::truncate(before, connection).await,
+            Command::Read { from, count, follow, report, connection } => {
+                entries::read(from, count, follow, report, connection).await
+            }
+            Command::Append { body, report, connection } => entries::append(body, report, connection).await,
+            Command::Truncate { before, report, connection } => entries::truncate(before, report, connection).await,
         }
     })
 }

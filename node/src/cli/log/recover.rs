@@ -4,17 +4,19 @@
 mod backups;
 
 use crate::cli::connect::{Connection, topology_at};
+use crate::cli::report::Report;
 use anyhow::{Context, Result, bail};
 use backups::BackupChoice;
 use beam_control::coverage::text::range_of;
 use beam_log::recovery::conduct::{REPLY_TIMEOUT, add_voters, carry_out, survey};
 use beam_log::recovery::plan;
-use beam_log::recovery::plan::{NoRecovery, Source};
+use beam_log::recovery::plan::{NoRecovery, Plan, Source};
 use beam_log::recovery::survey::{LogNodeState, Survey, ViewData};
 use beam_log::recovery::text::next_steps;
 use beam_wire::{CallError, Code, LogIndex, Name, Role};
 use comfy_table::{Table, presets};
 use futures::future::join;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 #[derive(clap::Args)]
@@ -24,6 +26,8 @@ pub struct Args {
     apply: Option<String>,
     #[command(flatten)]
     backups: BackupChoice,
+    #[command(flatten)]
+    report: Report,
     #[command(flatten)]
     connection: Connection,
 }
@@ -39,17 +43,17 @@ pub async fn run(args: Args) -> Result<()> {
 
     let (mut survey, known) = join(survey(&env, &log, &nodes), log.backups(env.now() + REPLY_TIMEOUT)).await;
     survey.has_views |= topology.nodes_with(Role::View).next().is_some();
-    println!("{}", logs_table(&survey));
+    args.report.line(logs_table(&survey));
     if survey.has_views {
-        println!("\n{}\n", views_table(&survey));
+        args.report.line(format_args!("\n{}\n", views_table(&survey)));
     }
 
     let plan = plan::plan(&topology.cluster, &survey).map_err(refused)?;
     if plan.source != Source::Begun {
         let known = known.context("cannot ask the log nodes for their backups")?;
-        args.backups.check(&env, known, &survey, &plan).await?;
+        args.backups.check(&env, known, &survey, &plan, args.report).await?;
     }
-    println!("{plan}");
+    args.report.line(&plan);
 
     let token = format!("{:016x}", plan.token);
     let how = match args.backups.is_given() {
@@ -59,6 +63,7 @@ pub async fn run(args: Args) -> Result<()> {
     match args.apply {
         None => {
             eprintln!("Nothing was changed. To carry out this plan: {how}");
+            args.report.document(document(&plan, false));
             Ok(())
         }
         Some(outdated) if outdated != token => {
@@ -68,9 +73,27 @@ pub async fn run(args: Args) -> Result<()> {
             carry_out(&env, &log, &plan, env.now() + connection.limit(), |step| eprintln!("{step}")).await?;
             add_voters(&env, &log, &plan, connection.limit(), |step| eprintln!("{step}")).await?;
             eprintln!("{}", next_steps(&plan));
+            args.report.document(document(&plan, true));
             Ok(())
         }
     }
+}
+
+/// A plan for programs.
+fn document(plan: &Plan, is_applied: bool) -> Value {
+    let source = match &plan.source {
+        Source::Log { first, last, committed } => {
+            json!({ "kind": "log", "first": first, "last": last, "committed": committed })
+        }
+        Source::Views { version, views } => json!({ "kind": "views", "at": version.to_string(), "views": views }),
+        Source::Begun => json!({ "kind": "begun" }),
+    };
+    json!({
+        "token": format!("{:016x}", plan.token), "applied": is_applied, "epoch": plan.epoch, "founder": plan.founder,
+        "source": source, "joining": Vec::from_iter(plan.joining.iter().map(|joining| &joining.node)),
+        "unreachable": Vec::from_iter(plan.unreachable.iter().map(|(node, why)| json!({ "node": node, "why": why }))),
+        "warnings": Vec::from_iter(plan.warnings.iter().map(ToString::to_string)),
+    })
 }
 
 fn refused(e: NoRecovery) -> anyhow::Error {

@@ -31,7 +31,7 @@ SPARQL runs when you press Enter. End a multi-line statement with ; or an empty 
 From a pipe, the shell ends at the first error, with its exit code.")]
 pub struct Args {
     /// Output format of results; .format changes it
-    #[arg(long, value_enum)]
+    #[arg(long = "output", value_enum)]
     format: Option<Format>,
     /// From a pipe, continue after an error. The exit code is still 1
     #[arg(long)]

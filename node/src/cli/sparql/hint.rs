@@ -2,7 +2,9 @@
 //!
 //! A hint goes to stderr, and never changes the result or the exit code.
 
+use super::Visible;
 use crate::cli::query::Query;
+use crate::cli::remote::{self, Gateway};
 use beam_client::{Client, Statement, Version};
 use beam_engine::Written;
 use beam_rdf::readable::readable;
@@ -36,6 +38,22 @@ pub async fn after_update(
         print(client, written, &statement.clone().union_default_graph(false), version, HOW_TO_DELETE).await;
     } else if written.reads_default_graph() {
         print(client, written, statement, version, &how_to_read(caller)).await;
+    }
+}
+
+/// Explains an empty result, or an update that has changed nothing, through a gateway. `at` names the version.
+pub async fn through_gateway(gateway: &Gateway, written: &Written<'_>, visible: Visible, at: &str) {
+    let (visible, remedy) = if written.deletes_from_default_graph() {
+        (Visible { union_default_graph: Some(false), ..visible }, HOW_TO_DELETE.to_owned())
+    } else if written.reads_default_graph() {
+        (visible, how_to_read(Caller::Command))
+    } else {
+        return;
+    };
+    match remote::where_facts_are(gateway, visible, at).await {
+        Ok(Some(elsewhere)) => eprintln!("The default graph is empty, but {elsewhere}\n{remedy}"),
+        Ok(None) => {}
+        Err(error) => tracing::debug!("cannot find out whether named graphs have facts: {error}"),
     }
 }
 

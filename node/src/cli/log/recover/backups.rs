@@ -1,6 +1,7 @@
 //! The backups that `beam log recover` compares its plan with.
 
 use crate::cli::bucket::BucketArgs;
+use crate::cli::report::Report;
 use anyhow::Result;
 use beam_backup::bucket::Bucket;
 use beam_backup::continuous::recovery::{BackupCopy, BackupState, check_backups, read_backups};
@@ -29,7 +30,7 @@ impl BackupChoice {
     }
 
     /// Prints what each backup holds, and fails if the plan could lose archived writes.
-    pub async fn check(&self, env: &Env, known: Backups, survey: &Survey, plan: &Plan) -> Result<()> {
+    pub async fn check(&self, env: &Env, known: Backups, survey: &Survey, plan: &Plan, report: Report) -> Result<()> {
         let ignored = normalized(&self.without_backup)?;
         let mut urls = normalized(&self.backup)?;
         urls.extend(known.backups.into_iter().map(|backup| backup.report.url));
@@ -46,13 +47,13 @@ impl BackupChoice {
         backups.extend(ignored.into_iter().map(|url| BackupCopy { url, state: BackupState::Ignored }));
 
         if backups.is_empty() {
-            println!(
+            report.line(
                 "No backup was read, because the log nodes that respond know of none. If there is a continuous backup, \
-                 it may have later writes: run this again with --backup URL."
+                 it may have later writes: run this again with --backup URL.",
             );
         }
         for backup in &backups {
-            println!("{backup}");
+            report.line(backup);
         }
         Ok(check_backups(&backups)?)
     }

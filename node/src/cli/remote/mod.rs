@@ -1,0 +1,209 @@
+//! `beam query`, `update` and `load` with `--url`: through a gateway, without a topology or a certificate.
+//!
+//! The commands print what they print over QUIC, because only terms and numbers come from the gateway. A result that breaks off is
+//! a failure. Each write has an idempotency key. No redirect is followed, so the token reaches only the server that the user has named.
+
+mod failure;
+mod gateway;
+mod hint;
+mod plan;
+mod results;
+mod upload;
+
+pub use failure::Failure;
+pub use gateway::{Gateway, Request, json, version_of};
+pub use hint::where_facts_are;
+pub use plan::plan;
+pub use results::read;
+pub use upload::{Destination, Upload};
+
+use super::Exit;
+use super::logging::note;
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Command};
+use reqwest::Certificate;
+use std::path::{Path, PathBuf};
+use url::{Host, Url};
+
+/// The options that name a gateway, or that belong to one.
+const OWN: [&str; 4] = ["url", "token", "token-file", "tls-ca"];
+
+/// The options that name the nodes of a cluster.
+const OF_NODES: [&str; 4] = ["topology", "certs", "client", "datacenter"];
+
+/// The other options that work through a gateway. Any further one is refused, so that none is silently ignored.
+const SUPPORTED: &[&str] = &[
+    "analyze",
+    "archived",
+    "at",
+    "base",
+    "context",
+    "encoding",
+    "explain",
+    "format",
+    "graph",
+    "infer",
+    "json",
+    "log-format",
+    "output",
+    "replace",
+    "skip-invalid",
+    "skipped",
+    "timeout",
+    "union-default-graph",
+];
+
+/// The exit code of a wrong command line.
+const USAGE: u8 = 2;
+
+// The values are checked after clap, whose errors would repeat a password or a token.
+#[derive(clap::Args)]
+#[command(next_help_heading = "Through a gateway, instead of --topology and a certificate")]
+pub struct GatewayArgs {
+    /// The URL of a gateway, such as https://beam.example.org:7443
+    #[arg(long, env = "BEAM_URL", hide_env_values = true, value_name = "URL")]
+    url: Option<String>,
+    /// The token; a public endpoint needs none. Other users of this machine can see an option, but not the variable
+    #[arg(long, env = "BEAM_TOKEN", hide_env_values = true, value_name = "TOKEN", allow_hyphen_values = true)]
+    token: Option<String>,
+    /// A file with the token; it takes precedence over BEAM_TOKEN
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// Trust only the certificates in this PEM file, such as that of a private authority
+    #[arg(long, env = "BEAM_TLS_CA", value_name = "FILE")]
+    tls_ca: Option<PathBuf>,
+}
+
+/// A gateway, and how the client and the gateway know each other.
+pub struct Target {
+    /// Its path ends with a slash.
+    url: Url,
+    token: Option<String>,
+    /// None for those of the system.
+    authorities: Option<Vec<Certificate>>,
+}
+
+impl GatewayArgs {
+    /// The gateway to use; none if the command is to talk to the nodes. `given` are the [options on the command line](given), which
+    /// take precedence over variables.
+    pub fn target(self, given: &[String]) -> Result<Option<Target>> {
+        let first_of = |options: &[&str]| given.iter().find(|option| options.contains(&option.as_str()));
+        let is_url_given = first_of(&["url"]).is_some();
+        let url = self.url.filter(|url| is_url_given || (!url.is_empty() && first_of(&OF_NODES).is_none()));
+        let Some(url) = url else {
+            return match (first_of(&OWN), first_of(&OF_NODES)) {
+                (Some(own), Some(other)) => {
+                    Err(usage(format!("--{own} is for a gateway, and --{other} is not: omit one")))
+                }
+                (Some(own), None) => Err(usage(format!("--{own} is for a gateway: add --url URL, or set BEAM_URL"))),
+                (None, _) => Ok(None),
+            };
+        };
+
+        let source = if is_url_given { "--url" } else { "BEAM_URL" };
+        let works = |option: &&String| OWN.contains(&option.as_str()) || SUPPORTED.contains(&option.as_str());
+        if let Some(option) = given.iter().find(|option| !works(option)) {
+            return Err(usage(format!(
+                "--{option} does not work through a gateway, which {source} names: omit it, or reach the nodes with --topology \
+                 and a certificate"
+            )));
+        }
+        if self.token_file.is_some() && first_of(&["token"]).is_some() {
+            return Err(usage("--token and --token-file both give a token: omit one".into()));
+        }
+
+        let url = base_url(&url).map_err(|why| usage(format!("{source}: {why}")))?;
+        let token = token(self.token, self.token_file.as_deref())?;
+        let authorities = self.tls_ca.as_deref().map(authorities).transpose()?;
+        if token.is_some() && url.scheme() == "http" && !is_loopback(&url) {
+            note(format_args!("warning: the token travels to {url} without encryption: use https://"));
+        }
+        Ok(Some(Target { url, token, authorities }))
+    }
+}
+
+/// The names of the options that the command line gives to its command.
+pub fn given(beam: &Command, matches: &ArgMatches) -> Vec<String> {
+    let Some((name, matches)) = matches.subcommand() else { return Vec::new() };
+    let arguments = beam.find_subcommand(name).into_iter().flat_map(Command::get_arguments);
+    let is_given = |id: &str| matches.value_source(id) == Some(ValueSource::CommandLine);
+    let is_known = |id: &str| matches.try_contains_id(id).is_ok();
+    let given =
+        arguments.filter(|argument| is_known(argument.get_id().as_str()) && is_given(argument.get_id().as_str()));
+    given.filter_map(|argument| argument.get_long().map(str::to_owned)).collect()
+}
+
+fn usage(why: String) -> anyhow::Error {
+    Exit { code: USAGE, why }.into()
+}
+
+/// The URL below which a gateway has its paths. Users also paste that of its SPARQL endpoint.
+fn base_url(text: &str) -> Result<Url> {
+    let url = Url::parse(text).ok().filter(|url| ["http", "https"].contains(&url.scheme()));
+    let mut url = url.context("write a URL with http:// or https://, such as https://beam.example.org:7443")?;
+    ensure!(
+        url.username().is_empty() && url.password().is_none(),
+        "the URL must have no user or password: give the token in BEAM_TOKEN or --token-file"
+    );
+    ensure!(url.query().is_none(), "the URL must have no parameters: omit ? and all that follows it");
+
+    let path = url.path().trim_end_matches('/');
+    let path = format!("{}/", path.strip_suffix("/sparql").unwrap_or(path));
+    url.set_path(&path);
+    url.set_fragment(None);
+    Ok(url)
+}
+
+fn is_loopback(url: &Url) -> bool {
+    match url.host() {
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        _ => url.host_str() == Some("localhost"),
+    }
+}
+
+/// No error names the file, because a user may have given the token in its place.
+fn token(given: Option<String>, file: Option<&Path>) -> Result<Option<String>> {
+    let text = match file {
+        Some(file) => {
+            let bytes = std::fs::read(file).context("cannot read the file of --token-file")?;
+            beam_engine::decode(bytes).map_err(|_| anyhow!("the file of --token-file is no text"))?
+        }
+        None => given.unwrap_or_default(),
+    };
+    match text.trim_start_matches('\u{FEFF}').trim() {
+        "" if file.is_some() => bail!("the file of --token-file is empty: `beam token create NAME > FILE` writes one"),
+        "" => Ok(None),
+        token if token.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(Some(token.to_owned())),
+        _ => bail!("a token is one word of ASCII characters, as `beam token create` prints it: remove all other text"),
+    }
+}
+
+fn authorities(file: &Path) -> Result<Vec<Certificate>> {
+    let name = file.display();
+    let bytes = std::fs::read(file).with_context(|| format!("--tls-ca: cannot read {name}"))?;
+    let text = beam_engine::decode(bytes).ok();
+    let found = text.and_then(|text| Certificate::from_pem_bundle(text.trim_start_matches('\u{FEFF}').as_bytes()).ok());
+    found
+        .filter(|found| !found.is_empty())
+        .with_context(|| format!("--tls-ca: {name} has no certificate in PEM format"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_url_of_the_endpoint_or_of_the_page_names_the_gateway() {
+        for text in
+            ["https://a.test/db", "https://a.test/db/", "https://a.test/db/sparql/", "https://a.test/db/#/query"]
+        {
+            assert_eq!(base_url(text).unwrap().as_str(), "https://a.test/db/");
+        }
+        assert_eq!(base_url("http://sparql").unwrap().as_str(), "http://sparql/");
+        for text in ["a.test:7080", "ftp://a.test", "https://me:secret@a.test", "https://a.test/?token=secret", ""] {
+            assert!(!base_url(text).unwrap_err().to_string().contains("secret"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Reads the result of a query from a response, row by row, so that a result of any size takes little memory.
+
+mod json;
+
+use super::{Failure, Gateway};
+use crate::cli::query::Results;
+use anyhow::{Context, Result, anyhow, bail};
+use beam_client::{Row, Shape};
+use beam_rdf::read::{Allowance, Format, Options};
+use bytes::{Buf, Bytes};
+use reqwest::Response;
+use reqwest::header::{CONTENT_ENCODING, CONTENT_TYPE, HeaderName, TRANSFER_ENCODING};
+use std::io::{self, BufReader, Read};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
+
+/// The rows that may wait for their output: enough to keep the parser and the printer busy.
+const ROWS_WAITING_MAX: usize = 256;
+
+/// What the parser finds. A complete result has a shape, its rows, and an end.
+enum Part {
+    Shape(Shape),
+    Row(Row),
+    End,
+    /// Why the result is incomplete.
+    Broken(String),
+}
+
+/// A result that is being received.
+pub struct Received {
+    shape: Shape,
+    parts: Receiver<Part>,
+    has_ended: bool,
+}
+
+/// Gives the result in a response to `consume`, while it arrives.
+pub async fn read<T>(
+    gateway: &Gateway,
+    response: Response,
+    consume: impl AsyncFnOnce(&mut Received) -> Result<T>,
+) -> Result<T> {
+    let header = |name: HeaderName| response.headers().get(name).and_then(|value| value.to_str().ok());
+    let is_graph = match header(CONTENT_TYPE).and_then(|media_type| media_type.split(';').next()) {
+        Some("application/sparql-results+json") => false,
+        Some("application/n-triples") => true,
+        _ => bail!(gateway.not_a_gateway()),
+    };
+    let is_compressed = header(CONTENT_ENCODING) == Some("zstd");
+    let marks_its_end = response.content_length().is_some()
+        || header(TRANSFER_ENCODING).is_some()
+        || response.version() >= reqwest::Version::HTTP_2;
+    if is_graph && !is_compressed && !marks_its_end {
+        bail!(
+            "the response does not mark its end, so a cut-off result would look complete: let the proxy use HTTP/1.1"
+        );
+    }
+
+    let body = Body { gateway: gateway.clone(), response, runtime: Handle::current(), rest: Bytes::new() };
+    let (sender, mut parts) = channel(ROWS_WAITING_MAX);
+    let parsing = gateway.env().blocking(move || {
+        let last = parse(body, is_graph, is_compressed, &sender).map_or_else(|why| broken(&why), |()| Part::End);
+        // Without a receiver, the output has failed, and that error is reported.
+        drop(sender.blocking_send(last));
+    });
+    let consuming = async move {
+        match parts.recv().await {
+            Some(Part::Shape(shape)) => consume(&mut Received { shape, parts, has_ended: false }).await,
+            other => Err(incomplete(other)),
+        }
+    };
+    let parsed = async {
+        parsing.await;
+        Ok(())
+    };
+    Ok(futures::try_join!(consuming, parsed)?.0)
+}
+
+impl Results for Received {
+    fn shape(&self) -> &Shape {
+        &self.shape
+    }
+
+    async fn next(&mut self) -> Result<Option<Row>> {
+        if self.has_ended {
+            return Ok(None);
+        }
+        match self.parts.recv().await {
+            Some(Part::Row(row)) => Ok(Some(row)),
+            Some(Part::End) => {
+                self.has_ended = true;
+                Ok(None)
+            }
+            other => Err(incomplete(other)),
+        }
+    }
+}
+
+fn broken(why: &anyhow::Error) -> Part {
+    Part::Broken(crate::cli::causes(why))
+}
+
+fn incomplete(last: Option<Part>) -> anyhow::Error {
+    let why = if let Some(Part::Broken(why)) = last { why } else { "it has no valid form".to_owned() };
+    let advice = "The query may have reached its limit of time or memory: the log of the gateway has the cause";
+    Failure::broken_off(format!("the result is incomplete: {why}. {advice}")).into()
+}
+
+fn parse(body: Body, is_graph: bool, is_compressed: bool, sender: &Sender<Part>) -> Result<()> {
+    let text: Box<dyn Read + Send> = if is_compressed { Box::new(zstd::Decoder::new(body)?) } else { Box::new(body) };
+    let mut send = |part| sender.blocking_send(part).ok().context("the result is no longer needed");
+    if !is_graph {
+        return json::read(BufReader::new(text), &mut send);
+    }
+    send(Part::Shape(Shape::Graph))?;
+    let options = Options { keeps_labels: true, ..Options::default() };
+    for quad in options.read_body(text, "result", Format::NTriples, 0, Allowance::new(u64::MAX, u64::MAX))? {
+        let quad = quad.map_err(|error| anyhow!(error.message))?;
+        send(Part::Row(quad.fact.map(Some).into()))?;
+    }
+    Ok(())
+}
+
+/// The body of a response, for a thread that may block.
+struct Body {
+    gateway: Gateway,
+    response: Response,
+    runtime: Handle,
+    /// What is left of the last chunk.
+    rest: Bytes,
+}
+
+impl Read for Body {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.rest.is_empty() {
+            let chunk = self.runtime.block_on(self.gateway.chunk(&mut self.response));
+            let Some(chunk) = chunk.map_err(|failure| io::Error::other(failure.why))? else { break };
+            self.rest = chunk;
+        }
+        (&mut self.rest).reader().read(into)
+    }
+}

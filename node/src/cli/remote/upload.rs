@@ -1,0 +1,200 @@
+//! One transaction of any size as one request, whose body is sent while its facts are read.
+//!
+//! The body is a form with two files: the facts as compressed N-Quads, and the prefixes as Turtle. The gateway commits only a form
+//! that is complete, so an upload that is dropped changes nothing.
+
+use super::{Failure, Gateway, json, version_of};
+use crate::load::replace::Bulk;
+use anyhow::{Context, Result, anyhow};
+use beam_client::{Term, Version};
+use beam_rdf::convert::to_quad;
+use beam_rdf::read::Quad;
+use beam_wire::settings::check_prefix;
+use futures::future::LocalBoxFuture;
+use futures::{FutureExt, stream};
+use reqwest::header::CONTENT_TYPE;
+use reqwest::{Body, Method, Response, StatusCode};
+use serde::Deserialize;
+use std::io::{self, Write};
+use std::time::Duration;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
+
+/// The text that is compressed and sent at once.
+const CHUNK_BYTES: usize = 1 << 20;
+/// Chunks that wait for the network: enough to keep it busy while the next one is made.
+const CHUNKS_WAITING_MAX: usize = 2;
+/// The fastest level of zstd, which makes N-Quads about ten times smaller.
+const COMPRESSION_LEVEL: i32 = 1;
+
+/// The names and namespaces that the files of an upload have declared. It is called after the last fact.
+pub type Declared<'a> = Box<dyn FnOnce() -> Vec<(String, String)> + 'a>;
+
+/// A request to `/store` that has not been sent completely.
+pub struct Upload<'a> {
+    gateway: &'a Gateway,
+    key: &'a str,
+    boundary: String,
+    /// The facts that have not been compressed yet.
+    text: Vec<u8>,
+    /// It writes to the bytes that have not been sent yet.
+    encoder: zstd::Encoder<'static, Vec<u8>>,
+    facts: u64,
+    declared: Option<Declared<'a>>,
+    /// None ends the body.
+    chunks: Sender<Option<Vec<u8>>>,
+    response: LocalBoxFuture<'a, Result<Response, Failure>>,
+}
+
+/// Where the facts of an upload go.
+#[derive(Clone)]
+pub enum Destination {
+    /// To the graphs that they name.
+    Dataset,
+    /// They replace the graph with this IRI; none is the default graph.
+    Replace(Option<String>),
+}
+
+/// What `/store` and `/outcome` say of a write.
+#[derive(Deserialize)]
+struct Committed {
+    version: Option<String>,
+}
+
+impl<'a> Upload<'a> {
+    /// Sends nothing yet. `key` is the idempotency key.
+    pub fn new(gateway: &'a Gateway, key: &'a str, to: &Destination, declared: Declared<'a>) -> Result<Upload<'a>> {
+        let (method, parameter) = match to {
+            Destination::Dataset => (Method::POST, ("dataset", "")),
+            Destination::Replace(None) => (Method::PUT, ("default", "")),
+            Destination::Replace(Some(iri)) => (Method::PUT, ("graph", iri.as_str())),
+        };
+        let boundary = gateway.new_key();
+        let (chunks, receiver) = channel(CHUNKS_WAITING_MAX);
+        let request = gateway
+            .request(method, gateway.url("store", &[parameter]))
+            .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
+            .header("idempotency-key", key)
+            .header("prefer", "return=representation")
+            .body(body(receiver));
+        let head = head_of_file(&boundary, "facts", "application/n-quads");
+        let encoder = zstd::Encoder::new(head.into_bytes(), COMPRESSION_LEVEL)?;
+        let response = gateway.send(request).boxed_local();
+        let declared = Some(declared);
+        Ok(Upload { gateway, key, boundary, text: Vec::new(), encoder, facts: 0, declared, chunks, response })
+    }
+
+    fn compress(&mut self) -> io::Result<()> {
+        self.encoder.write_all(&self.text)?;
+        self.text.clear();
+        self.encoder.flush()
+    }
+
+    /// Sends a chunk before the last one. The gateway answers that early only to refuse the request.
+    async fn send(&mut self, chunk: Vec<u8>) -> Result<()> {
+        let sending = async {
+            tokio::select! { biased;
+                response = &mut self.response => Some(response),
+                Ok(()) = self.chunks.send(Some(chunk)) => None,
+            }
+        };
+        match self.gateway.env().timeout(self.gateway.limit(), sending).await {
+            Ok(None) => Ok(()),
+            Ok(Some(Ok(_))) => Err(anyhow!(self.gateway.not_a_gateway())),
+            Ok(Some(Err(failure))) => Err(unchanged(failure)),
+            Err(_) => Err(unchanged(self.gateway.silence())),
+        }
+    }
+
+    /// Ends the body, and waits for the response. A gateway allows a millisecond for each fact beyond its time limit.
+    async fn end(&mut self) -> Result<Response, Failure> {
+        let ending = async {
+            // If the connection is gone, the response says why.
+            drop(self.chunks.send(None).await);
+        };
+        let limit = self.gateway.limit() + Duration::from_millis(self.facts);
+        let ended = self.gateway.env().timeout(limit, futures::future::join(ending, &mut self.response)).await;
+        ended.map_err(|_| self.gateway.silence())?.1
+    }
+
+    /// The version at which the upload was committed, after a failure that leaves that open.
+    async fn find_out(&self, failure: Failure) -> Result<String> {
+        let url = self.gateway.outcome_url(self.key);
+        if let Ok(response) = self.gateway.read(self.gateway.request(Method::GET, url.clone())).await
+            && let Ok(Committed { version: Some(version) }) = json(self.gateway, response).await
+        {
+            return Ok(version);
+        }
+        Err(failure.of_unknown_write(&url).into())
+    }
+}
+
+impl Bulk for Upload<'_> {
+    type Error = anyhow::Error;
+
+    /// The method of the request does that.
+    async fn clear(&mut self, _: Option<Term>) -> Result<()> {
+        Ok(())
+    }
+
+    async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<()> {
+        writeln!(self.text, "{} .", to_quad(&Quad { fact, graph })?)?;
+        self.facts += 1;
+        if self.text.len() < CHUNK_BYTES {
+            return Ok(());
+        }
+        self.compress()?;
+        let chunk = std::mem::take(self.encoder.get_mut());
+        self.send(chunk).await
+    }
+
+    async fn commit(mut self) -> Result<Version> {
+        self.compress()?;
+        self.encoder.do_finish()?;
+        let mut rest = std::mem::take(self.encoder.get_mut());
+        write!(rest, "\r\n{}", head_of_file(&self.boundary, "prefixes", "text/turtle"))?;
+        for (name, namespace) in self.declared.take().map(|declared| declared()).unwrap_or_default() {
+            if check_prefix(&name, &namespace).is_ok() {
+                writeln!(rest, "@prefix {name}: <{namespace}> .")?;
+            }
+        }
+        write!(rest, "\r\n--{}--\r\n", self.boundary)?;
+        self.send(rest).await?;
+
+        let version = match self.end().await {
+            Ok(response) => {
+                let version = response.headers().get("beam-version").and_then(|value| value.to_str().ok());
+                version.with_context(|| self.gateway.not_a_gateway())?.to_owned()
+            }
+            Err(failure) if failure.is_outcome_unknown => self.find_out(failure).await?,
+            Err(failure) => return Err(unchanged(failure)),
+        };
+        version_of(self.gateway, &version)
+    }
+}
+
+/// A body that is aborted if its sender is dropped before the end.
+fn body(chunks: Receiver<Option<Vec<u8>>>) -> Body {
+    Body::wrap_stream(stream::try_unfold(chunks, async |mut chunks| {
+        let chunk = chunks.recv().await.ok_or_else(|| io::Error::other("the upload was given up"))?;
+        io::Result::Ok(chunk.map(|chunk| (chunk, chunks)))
+    }))
+}
+
+fn head_of_file(boundary: &str, name: &str, media_type: &str) -> String {
+    format!("--{boundary}\r\nContent-Disposition: form-data; name=\"{name}\"\r\nContent-Type: {media_type}\r\n\r\n")
+}
+
+/// The error of an upload that is certainly not committed.
+fn unchanged(mut failure: Failure) -> anyhow::Error {
+    if failure.status == Some(StatusCode::PAYLOAD_TOO_LARGE) {
+        let limit = failure.why.split(": split it").next().unwrap_or_default();
+        failure.why = format!(
+            "{limit}. Through a gateway, a load is one request with all its facts as N-Quads: load fewer files at once, raise \
+             --body-mib of the token, or load without --url"
+        );
+    }
+    if !failure.why.to_lowercase().contains("nothing was changed") {
+        failure.why += ". Nothing was changed";
+    }
+    failure.into()
+}
