@@ -6,11 +6,13 @@
 
 mod config;
 mod memory;
+mod readiness;
 mod restore;
 mod roles;
 mod spare;
 mod start;
 
+pub use readiness::NotReady;
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
 
 use crate::trust::{self, Trust};
@@ -160,7 +162,9 @@ pub enum Ending {
 /// A running node.
 pub struct Node {
     env: Env,
+    name: Name,
     endpoint: Endpoint,
+    log: RemoteLog,
     roles: Arc<Roles>,
     topology: LiveTopology,
     /// Why it must restart, once it must.
@@ -239,7 +243,7 @@ impl Node {
             guard,
             peers,
             directory,
-            log,
+            log: log.clone(),
             roles: roles.clone(),
             restart: restart.clone(),
             log_disk: options.log_disk,
@@ -252,7 +256,7 @@ impl Node {
             None => start.all().await?,
             Some(backup) => env.tasks().own("node.restore", restore::run(start, backup)).detach(),
         }
-        Ok(Node { env, endpoint, roles, topology: live, restart })
+        Ok(Node { env, name: options.name, endpoint, log, roles, topology: live, restart })
     }
 
     /// The topology that it follows.
@@ -290,6 +294,21 @@ impl Node {
         move || roles.upgrade()?.restoring()
     }
 
+    /// Starts to watch whether the node has caught up, and returns a function that reports it without waiting.
+    pub fn readiness(&self) -> impl Fn() -> Result<(), NotReady> + Send + Sync + use<> {
+        let state = Arc::new(Watched::new(Err(NotReady::Starting)));
+        let monitor = readiness::Monitor {
+            env: self.env.clone(),
+            node: self.name.clone(),
+            roles: self.roles.clone(),
+            topology: self.topology.clone(),
+            log: self.log.clone(),
+            state: state.clone(),
+        };
+        self.env.tasks().serve("node.readiness", monitor.run()).detach();
+        move || state.read(Clone::clone)
+    }
+
     /// Aborts everything that the node does, as if its power were cut.
     pub fn kill(&self) {
         self.roles.guard.running.close();
@@ -298,9 +317,9 @@ impl Node {
 
     /// Waits until a killed node has closed its files and its socket.
     pub async fn gone(self) {
-        let Node { env, endpoint, roles, .. } = self;
+        let Node { env, endpoint, log, roles, .. } = self;
         roles.clear();
-        drop(endpoint);
+        drop((endpoint, log));
         env.tasks().join().await;
     }
 

@@ -1,26 +1,33 @@
-//! The metrics of one node over HTTP. It serves nothing else, and no data.
+//! The metrics and the health checks of one node over HTTP. It serves nothing else, and no data.
 
 use super::body::{Request, Response};
 use super::encoding::Coding;
+use super::health::liveness;
 use super::problem::Problem;
 use super::server::Server;
-use super::site::{Site, protect};
+use super::site::{Readers, Site, protect};
 use beam_control::telemetry::prometheus::MEDIA_TYPE;
+use beam_wire::Code;
 use beam_wire::env::Env;
 use futures::future::{BoxFuture, FutureExt};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// Serves the text of `metrics` at `/metrics`.
-pub async fn start(
-    env: &Env,
-    address: SocketAddr,
-    metrics: impl Fn() -> BoxFuture<'static, String> + Send + Sync + 'static,
-) -> std::io::Result<Server> {
+/// What a node reports of itself.
+pub trait Source: Send + Sync + 'static {
+    /// Its metrics, in the text format of Prometheus.
+    fn metrics(&self) -> BoxFuture<'_, String>;
+
+    /// Whether it has caught up, or else why not. It does not wait, because probes have short timeouts.
+    fn readiness(&self) -> Result<(), String>;
+}
+
+/// Serves `/metrics`, `/health` and `/health/live`.
+pub async fn start(env: &Env, address: SocketAddr, source: Arc<dyn Source>) -> std::io::Result<Server> {
     let handler = move |request, _| {
-        let answering = answer(request, address, metrics()).map(|answered| {
+        let answering = answer(request, address, source.clone()).map(|answered| {
             let mut response = answered.unwrap_or_else(Problem::into_response);
-            protect(response.headers_mut(), None);
+            protect(response.headers_mut(), Readers::None);
             response
         });
         answering.boxed()
@@ -28,18 +35,27 @@ pub async fn start(
     Server::start(env, address, None, Arc::default(), Arc::new(handler)).await
 }
 
-async fn answer(
-    request: Request,
-    address: SocketAddr,
-    metrics: BoxFuture<'static, String>,
-) -> Result<Response, Problem> {
+async fn answer(request: Request, address: SocketAddr, source: Arc<dyn Source>) -> Result<Response, Problem> {
     let (head, _) = request.into_parts();
     // On other addresses, its names are unknown.
-    if address.ip().is_loopback() {
-        Site::default().check_host(&head, &Default::default(), false)?;
+    let check_host = || match address.ip().is_loopback() {
+        true => Site::default().check_host(&head, &Default::default(), false).map(drop),
+        false => Ok(()),
+    };
+    match head.uri.path() {
+        "/health/live" => Ok(liveness()),
+        "/health" => match source.readiness() {
+            Ok(()) => Ok(liveness()),
+            // A probe may send any Host, but only a request for a known one learns the reason.
+            Err(why) if check_host().is_ok() => Err(Problem::of_code(Code::Unavailable, why)),
+            Err(_) => Err(Problem::of_code(Code::Unavailable, "the node is not ready")),
+        },
+        "/metrics" => {
+            check_host()?;
+            Coding::accepted(&head.headers).respond(MEDIA_TYPE, source.metrics().await.into())
+        }
+        _ => {
+            Err(Problem::not_found("a node serves only /metrics, /health and /health/live. `beam http` serves SPARQL"))
+        }
     }
-    if head.uri.path() != "/metrics" {
-        return Err(Problem::not_found("a node serves only /metrics. `beam http` serves SPARQL"));
-    }
-    Coding::accepted(&head.headers).respond(MEDIA_TYPE, metrics.await.into())
 }

@@ -1,5 +1,7 @@
 //! `beam node`: runs one node as one process.
 
+mod monitoring;
+
 use super::connect::{default_node_certs, resolver, topology_at};
 use super::from_backup::FromBackupArgs;
 use super::logging::note;
@@ -7,17 +9,12 @@ use super::signals::{StopSignals, hangups};
 use super::threads::Process;
 use super::{service, with_port_hint};
 use crate::node::{Ending, Node, NodeOptions};
-use anyhow::{Context, Result, bail};
-use beam_control::telemetry::metrics;
-use beam_control::telemetry::prometheus::Exposition;
-use beam_gateway::scrape;
-use beam_gateway::server::Server;
+use anyhow::{Result, bail};
 use beam_quarantine::HUNG_AFTER;
 use beam_wire::Name;
 use beam_wire::env::Env;
-use beam_wire::message::api::NodeStatus;
-use beam_wire::topology::{LiveTopology, Node as TopologyNode, TopologyFile};
-use futures::FutureExt;
+use beam_wire::topology::{LiveTopology, TopologyFile};
+use monitoring::Monitoring;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -37,7 +34,7 @@ pub struct Args {
     /// The directory with ca.pem and the certificate of the node; by default certs or beam-data/certs, beside the topology
     #[arg(long, env = "BEAM_CERTS", value_name = "DIR")]
     certs: Option<PathBuf>,
-    /// Serve the metrics of this node at http://ADDRESS/metrics, without a token
+    /// Serve the metrics of this node at http://ADDRESS/metrics, and its checks at /health and /health/live, without a token
     #[arg(long, env = "BEAM_METRICS", value_name = "ADDRESS", value_parser = super::http::address)]
     metrics: Option<SocketAddr>,
     /// The processor time after which a query that does not stop counts as hung; the process then ends, unless it is a voter's
@@ -61,13 +58,16 @@ pub fn run(args: Args) -> Result<()> {
     Process::Node(&node.roles).serve(async {
         let resolver = resolver(&topology)?;
         let process = Env::real(resolver.clone());
+        let monitoring = match args.metrics {
+            Some(address) => Some(Monitoring::start(&process, address, &topology.cluster, node).await?),
+            None => None,
+        };
         let backup = args.backup.prepare(&process, &topology, node, &args.data).await?;
         let mut signals = StopSignals::listen()?;
         let _watchdog = service::watchdog(&process);
         let live = LiveTopology::new(topology.clone());
         let file = TopologyFile { path: args.topology.clone(), topology: live.clone(), own: vec![args.name.clone()] };
         let _following = process.tasks().serve("topology.follow", file.follow(process.clone(), hangups()?));
-        let (cluster, planned) = (&topology.cluster, node);
         loop {
             let env = Env::real(resolver.clone()).child(args.name.as_str());
             let mut options = NodeOptions::in_directory(&env, live.get(), args.name.clone(), &certs, &args.data)?;
@@ -83,17 +83,14 @@ pub fn run(args: Args) -> Result<()> {
                     format!("Does {} run already? Stop what uses the port, or change the node's address", args.name);
                 with_port_hint(error, hint)
             })?;
-            let scraped = match args.metrics {
-                Some(address) => Some(serve_metrics(&process, address, cluster, planned, &node).await?),
-                None => None,
-            };
+            monitoring.iter().for_each(|monitoring| monitoring.attach(&node));
             note(format_args!("beam: node {} listens on {listen}", args.name));
             service::ready();
             tokio::select! { biased;
                 ending = node.ended() => match ending {
                     Ending::Restart(why) => {
                         note(format_args!("beam: node {} restarts {why}", args.name));
-                        drop(scraped);
+                        monitoring.iter().for_each(Monitoring::detach);
                         node.stop().await;
                     }
                     Ending::Failed(why) => {
@@ -105,41 +102,11 @@ pub fn run(args: Args) -> Result<()> {
                 () = signals.next() => {
                     note(format_args!("beam: node {} is stopping", args.name));
                     service::stopping();
+                    monitoring.iter().for_each(Monitoring::detach);
                     signals.unless_repeated(node.stop()).await;
                     return Ok(());
                 }
             }
         }
     })
-}
-
-async fn serve_metrics(
-    env: &Env,
-    address: SocketAddr,
-    cluster: &Name,
-    planned: &TopologyNode,
-    node: &Node,
-) -> Result<Server> {
-    let (report, names) = (node.metrics(), [cluster, &planned.datacenter, &planned.name].map(Name::clone));
-    let restoring = node.restoring();
-    let text = move || {
-        let restoring = restoring();
-        let [cluster, datacenter, node] = names.clone();
-        let text = report().map(move |report| {
-            let mut exposition = Exposition::new(&cluster);
-            if let Some(state) = &restoring {
-                metrics::of_restore(&mut exposition, &datacenter, &node, state);
-            }
-            metrics::of_nodes(
-                &mut exposition,
-                &[NodeStatus { node, datacenter, status: report.map_err(|error| error.message) }],
-            );
-            exposition.to_string()
-        });
-        text.boxed()
-    };
-    let server = scrape::start(env, address, text).await.with_context(|| format!("cannot serve metrics on {address}"));
-    let server = server.map_err(|error| with_port_hint(error, "Choose another port with --metrics"))?;
-    note(format_args!("beam: metrics are at {}/metrics", server.url()));
-    Ok(server)
 }

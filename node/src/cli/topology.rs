@@ -1,8 +1,10 @@
 //! `beam topology`: writes, changes and checks a topology file, and prints its DNS zone.
 
 mod change;
+mod check;
 mod init;
 
+use super::Output;
 use super::connect::topology_at;
 use super::plural::count;
 use crate::discovery::zone;
@@ -28,7 +30,13 @@ enum Command {
     /// Remove a datacenter from topology.toml, with its nodes and links
     Remove(change::Remove),
     /// Check a topology file: errors have exit code 1, warnings 0
-    Check(File),
+    Check {
+        #[command(flatten)]
+        file: File,
+        /// Output format
+        #[arg(long, value_enum, default_value_t = Output::Table)]
+        output: Output,
+    },
     /// Print the DNS zone of the cluster, as a file for a DNS server
     Zone {
         #[command(flatten)]
@@ -61,14 +69,7 @@ pub fn run(args: Args) -> anyhow::Result<()> {
         Command::Init(args) => init::run(&args)?,
         Command::Add(args) => change::add(&args)?,
         Command::Remove(args) => change::remove(&args)?,
-        Command::Check(file) => {
-            let file = file.path();
-            let topology = topology_at(&file)?;
-            for warning in topology.warnings() {
-                eprintln!("warning: {warning}");
-            }
-            println!("{}: {}", file.display(), summary(&topology));
-        }
+        Command::Check { file, output } => check::run(&file.path(), output)?,
         Command::Zone { file, records } => {
             let file = file.path();
             let topology = topology_at(&file)?;

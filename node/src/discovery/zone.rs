@@ -1,7 +1,7 @@
 //! The zone of a topology as a file (RFC 1035, section 5).
 
 use super::SOA_SECONDS;
-use beam_wire::topology::{AddressRecord, SrvRecord, TTL, Topology};
+use beam_wire::topology::{Address, AddressRecord, Node, SrvRecord, TTL, Topology, host_name};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::net::IpAddr;
@@ -37,6 +37,8 @@ fn lines(topology: &Topology, mut lines: Vec<Line>) -> String {
     let host = |AddressRecord { host, address }: AddressRecord| (short(&host), kind(address), address.to_string());
     lines.extend(topology.srv_records().into_iter().map(service));
     lines.extend(topology.address_records().into_iter().map(host));
+    let aliases = topology.nodes.iter().filter_map(|node| alias(node, zone));
+    lines.extend(aliases.map(|(host, target)| (short(&host), "CNAME", format!("{target}."))));
 
     let width = lines.iter().map(|(name, _, _)| name.len()).max().unwrap_or(0);
     let mut text = format!("$ORIGIN {zone}.\n$TTL {}\n", TTL.as_secs());
@@ -44,6 +46,13 @@ fn lines(topology: &Topology, mut lines: Vec<Line>) -> String {
         writeln!(text, "{name:width$}  IN {kind:5} {data}").expect("a String takes everything");
     }
     text
+}
+
+/// The name of a node in the zone, and the host name that it stands for. None if it has an IP address, or if both are the same.
+fn alias(node: &Node, zone: &str) -> Option<(String, String)> {
+    let target = Address::from(node.address).host_name()?.trim_end_matches('.').to_owned();
+    let host = host_name(&node.name, &node.datacenter, zone);
+    (host != target).then_some((host, target))
 }
 
 fn kind(address: IpAddr) -> &'static str {
@@ -70,6 +79,13 @@ datacenter = "va"
 roles = ["view"]
 address = "[2001:db8::2]:7102"
 "#;
+
+    #[test]
+    fn a_host_name_is_an_alias() {
+        let named = TOPOLOGY.replace("192.0.2.1", "db1.example.org").replace("[2001:db8::2]", "two.va.beam.test");
+        let records = records(&Topology::parse(&named, "t.toml").unwrap());
+        assert!(records.ends_with("7102 two.va\none.va              IN CNAME db1.example.org.\n"), "{records}");
+    }
 
     #[test]
     fn a_zone_file_has_every_record() {

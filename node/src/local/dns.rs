@@ -1,8 +1,9 @@
 //! Discovery in a process that runs a whole cluster.
 
-use beam_wire::env::{Dns, DnsError, SrvAnswer};
+use beam_wire::env::{Dns, DnsError, HostError, SrvAnswer};
 use beam_wire::topology::{LiveTopology, TopologyDns};
 use futures::future::BoxFuture;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Knows the nodes of the topology before any query is answered, so that no start depends on a time limit of DNS.
@@ -33,5 +34,9 @@ impl Dns for LocalDns {
 
     fn preset(&self, name: &str) -> Option<SrvAnswer> {
         self.topology.find(name)
+    }
+
+    fn host<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Vec<IpAddr>, HostError>> {
+        self.resolver.host(name)
     }
 }

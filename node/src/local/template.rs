@@ -4,7 +4,7 @@
 
 use super::ports::lasting_ports;
 use anyhow::{Context, Result, ensure};
-use beam_wire::topology::{Node, Topology};
+use beam_wire::topology::{Address, Node, Topology};
 use beam_wire::{Name, Role};
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -41,7 +41,7 @@ const EXAMPLE_HEADER: &str = "\
 pub struct Machine {
     /// The name of its datacenter.
     pub datacenter: Name,
-    /// Its address, with the first of three ports.
+    /// Its address, as in [`Node::address`], with the first of three ports.
     pub address: SocketAddr,
 }
 
@@ -156,15 +156,16 @@ fn datacenter_table(datacenter: &Name) -> String {
 
 fn node_table(datacenter: &Name, suffix: &str, roles: &[Role], address: SocketAddr) -> String {
     let roles: Vec<&str> = roles.iter().map(|role| role.as_str()).collect();
+    let address = Address::from(address);
     format!(
         "\n[[node]]\nname = \"{datacenter}-{suffix}\"\ndatacenter = \"{datacenter}\"\nroles = {roles:?}\naddress = \"{address}\"\n"
     )
 }
 
 fn with_address(text: &str, node: &Node, address: SocketAddr) -> Result<String> {
-    let old = format!("\"{}\"", node.address);
+    let old = format!("\"{}\"", Address::from(node.address));
     ensure!(text.contains(&old), "the address of {} cannot be changed: write it as address = {old}", node.name);
-    Ok(text.replace(&old, &format!("\"{address}\"")))
+    Ok(text.replace(&old, &format!("\"{}\"", Address::from(address))))
 }
 
 #[cfg(test)]

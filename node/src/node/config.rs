@@ -3,12 +3,13 @@
 //! An open connection outlives a change of the peer's address, so a wrong address would show only after the next
 //! restart. A node therefore tries each address that changes. For a report, it also tries each address that differs
 //! from the one at which the asking api node reaches that peer. If all addresses agree, a report opens no connection.
+//! Host names are resolved for each report, since a node that restarts would have to resolve them, too.
 
 use crate::trust::Trust;
 use beam_wire::env::Env;
 use beam_wire::message::config::{ClientCertificate, ConfigReport, NodeConfig, NodeConfigReply};
 use beam_wire::quic::{Directory, Incoming, Lane, NodeAddress, PeerInfo, Peers};
-use beam_wire::topology::LiveTopology;
+use beam_wire::topology::{Address, LiveTopology};
 use beam_wire::{CallError, ClientRole, Name};
 use futures::future::join_all;
 use std::net::SocketAddr;
@@ -64,7 +65,7 @@ impl ConfigChecks {
         doubtful.retain(|known| reached.iter().any(|(node, at)| *node == known.node && !known.addresses.contains(at)));
         ConfigReport {
             node: self.node.clone(),
-            unanswered: self.unanswered(doubtful).await,
+            unanswered: self.unanswered(doubtful, reached).await,
             time: self.env.unix_time(),
             unapplied: self.topology.unapplied(),
             authority_expiry: self.trust.authority_expiry(),
@@ -81,25 +82,34 @@ impl ConfigChecks {
             let before = std::mem::replace(&mut nodes, self.directory.all_nodes());
             let mut moved = nodes.clone();
             moved.retain(|new| before.iter().any(|old| old.node == new.node && old.addresses != new.addresses));
-            for (node, error) in self.unanswered(moved).await {
+            for (node, error) in self.unanswered(moved, &[]).await {
                 tracing::warn!("{node} does not answer at its new address, so new connections to it fail: {error}");
             }
         }
     }
 
     /// The nodes that do not answer at their addresses, each with the error.
-    async fn unanswered(&self, nodes: Vec<NodeAddress>) -> Vec<(Name, String)> {
+    async fn unanswered(&self, nodes: Vec<NodeAddress>, reached: &[(Name, SocketAddr)]) -> Vec<(Name, String)> {
         let checks = nodes.into_iter().map(|node| async move {
-            let error = match self.env.timeout(ADDRESS_TIMEOUT, self.peers.check_address(&node.target())).await {
+            let error = match self.env.timeout(ADDRESS_TIMEOUT, self.check(&node, reached)).await {
                 Ok(checked) => checked.err()?.message,
                 Err(_) => {
-                    let addresses: Vec<String> = node.addresses.iter().map(SocketAddr::to_string).collect();
+                    let addresses: Vec<String> =
+                        node.addresses.iter().map(|at| Address::from(*at).to_string()).collect();
                     format!("{}: timed out", addresses.join(", "))
                 }
             };
             Some((node.node, error))
         });
         join_all(checks).await.into_iter().flatten().collect()
+    }
+
+    /// Connects to a node, unless it is known to be reached at one of its addresses.
+    async fn check(&self, node: &NodeAddress, reached: &[(Name, SocketAddr)]) -> Result<(), CallError> {
+        let target = node.target();
+        let addresses = self.peers.resolve(&target).await?;
+        let is_reached = reached.iter().any(|(name, at)| *name == node.node && addresses.contains(at));
+        if is_reached { Ok(()) } else { self.peers.check_address(&target).await }
     }
 }
 

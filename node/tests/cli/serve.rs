@@ -179,7 +179,9 @@ fn a_cluster_on_this_machine_needs_no_topology() {
 fn machines_that_cannot_form_a_cluster_are_refused() {
     let home = Home::empty(BEAM).unwrap();
     let init = |line: &str| home.run(&format!("topology init {line}").split(' ').collect::<Vec<_>>());
-    fails(&init("db.example.org"), 2, &["not a host name"]);
+    fails(&init("192.0.2.300"), 2, &["four numbers from 0 to 255"]);
+    fails(&init("db.example.org DB.example.org:7102"), 1, &["db.example.org:7102 would share ports"]);
+    fails(&init("db.example.org localhost"), 1, &["cannot reach one another"]);
     fails(&init("192.0.2.1 192.0.2.1:7102"), 1, &["would share ports"]);
     fails(&init("192.0.2.1 127.0.0.1"), 1, &["cannot reach one another"]);
     fails(&init("dc2=192.0.2.1 192.0.2.2"), 1, &["two machines are named `dc2`"]);

@@ -5,7 +5,7 @@ use beam_control::partitions::topology_lines;
 use beam_node::local::ports::free_address;
 use beam_wire::Partitioning;
 use beam_wire::message::view::Served;
-use beam_wire::topology::{Link, Node, Topology};
+use beam_wire::topology::{Address, Link, Node, Topology};
 use beam_wire::{Name, Range, Role, Space};
 use std::fmt::{Display, Write};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -163,7 +163,7 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
     }
     for node @ Node { name, datacenter, roles, serves, address, bind } in nodes {
         writeln!(text, "[[node]]\nname = \"{name}\"\ndatacenter = \"{datacenter}\"")?;
-        writeln!(text, "roles = {}\naddress = \"{address}\"", list(roles))?;
+        writeln!(text, "roles = {}\naddress = \"{}\"", list(roles), Address::from(*address))?;
         text += &optional("bind", bind.map(quoted));
         text += &optional("spare", node.is_spare().then_some(true));
         if !serves.is_empty() {

@@ -82,7 +82,8 @@ impl Folder {
         if !is_in_use || !self.is_single_node() {
             return Ok(None);
         }
-        let text = fs::read_to_string(&self.file).with_context(|| format!("cannot read {}", self.file.display()))?;
+        let text = beam_wire::topology::read_text(&self.file)
+            .with_context(|| format!("cannot read {}", self.file.display()))?;
         template::with_other_port(&text, &self.node)
     }
 }

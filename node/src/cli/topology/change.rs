@@ -7,6 +7,7 @@ use crate::local::edit;
 use crate::local::template::{self, Kind, Machine};
 use anyhow::{Context, Result, ensure};
 use beam_wire::Name;
+use beam_wire::topology::{Address, read_text};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -17,7 +18,7 @@ use std::path::{Path, PathBuf};
                         PORT and the next two. See docs/operate/datacenters.md."
 )]
 pub struct Add {
-    /// The machine, as DATACENTER=IP[:PORT]
+    /// The machine, as DATACENTER=HOST[:PORT], with a host name or an IP address
     #[arg(value_name = "MACHINE", value_parser = named_machine)]
     machine: Machine,
     /// Give it only a log node, which votes and hands leadership on
@@ -46,10 +47,9 @@ pub struct Remove {
 
 pub fn add(args: &Add) -> Result<()> {
     let before = topology_at(&args.topology)?;
+    let is_loopback = |address: SocketAddr| Address::from(address).is_loopback();
     ensure!(
-        before
-            .single_node()
-            .is_none_or(|node| !node.address.ip().is_loopback() || args.machine.address.ip().is_loopback()),
+        before.single_node().is_none_or(|node| !is_loopback(node.address) || is_loopback(args.machine.address)),
         "{} has a single node that other machines cannot reach: name all machines with `beam topology init` (docs/deploy/growing.md)",
         args.topology.display()
     );
@@ -75,10 +75,10 @@ pub fn remove(args: &Remove) -> Result<()> {
 /// Replaces the text of a file, and keeps a copy of it as it was.
 fn rewrite(file: &Path, change: impl FnOnce(&str) -> Result<String>) -> Result<()> {
     let name = file.display();
-    let text = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
+    let text = read_text(file).with_context(|| format!("cannot read {name}"))?;
     let changed = change(&text).with_context(|| format!("{name} was not changed"))?;
     let copy = file.with_extension("toml.old");
-    fs::write(&copy, text).with_context(|| format!("cannot write {}", copy.display()))?;
+    fs::copy(file, &copy).with_context(|| format!("cannot write {}", copy.display()))?;
     let topology = template::write(file, &changed)?;
     for warning in topology.warnings() {
         eprintln!("warning: {warning}");

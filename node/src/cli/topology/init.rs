@@ -5,7 +5,7 @@ use crate::cli::connect::topology_at;
 use crate::local::template::{self, FIRST_DATACENTER, FIRST_PORT, Machine};
 use anyhow::{Context, Result, ensure};
 use beam_wire::Name;
-use beam_wire::topology::Topology;
+use beam_wire::topology::{Address, Topology, read_text};
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
                         Without machines, the file gets a single node."
 )]
 pub struct Args {
-    /// The machines, each as [DATACENTER=]IP[:PORT]. Three survive the loss of one
+    /// The machines, each as [DATACENTER=]HOST[:PORT], with a host name or an IP address. Three survive the loss of one
     #[arg(value_name = "MACHINE", value_parser = machine)]
     machines: Vec<(Option<Name>, SocketAddr)>,
     /// The topology file
@@ -35,7 +35,7 @@ pub fn run(args: &Args) -> Result<()> {
         let text = template::single_node(&FIRST_DATACENTER.parse()?)?;
         (
             template::write(file, &text)?,
-            "Next, run `beam serve`. For a cluster, name its machines: beam topology init IP IP IP",
+            "Next, run `beam serve`. For a cluster, name its machines: beam topology init HOST HOST HOST",
         )
     } else {
         let text = template::machines(&args.machines(None)?);
@@ -68,10 +68,10 @@ fn grow(file: &Path, args: &Args) -> Result<Topology> {
          `beam topology init 192.0.2.1 192.0.2.2 192.0.2.3`",
         node.name
     );
-    let text = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
+    let text = read_text(file).with_context(|| format!("cannot read {name}"))?;
     let grown = template::grown(&text, node, &args.machines(Some(&node.datacenter))?)?;
     let copy = file.with_extension("toml.old");
-    fs::write(&copy, text).with_context(|| format!("cannot write {}", copy.display()))?;
+    fs::copy(file, &copy).with_context(|| format!("cannot write {}", copy.display()))?;
     template::write(file, &grown)
 }
 
@@ -94,15 +94,17 @@ impl Args {
 
 fn check_pair(one: &Machine, other: &Machine) -> Result<()> {
     ensure!(one.datacenter != other.datacenter, "two machines are named `{}`: name each once", one.datacenter);
-    let (a, b) = (one.address, other.address);
+    let (a, b) = (Address::from(one.address), Address::from(other.address));
+    let with_port = |port| Address::from(SocketAddr::new(one.address.ip(), port));
     ensure!(
-        a.ip() != b.ip() || a.port().abs_diff(b.port()) >= 3,
+        one.address.ip() != other.address.ip() || one.address.port().abs_diff(other.address.port()) >= 3,
         "{a} and {b} would share ports: each machine takes three, so write for example {} and {}",
-        SocketAddr::new(a.ip(), FIRST_PORT),
-        SocketAddr::new(a.ip(), FIRST_PORT + 100)
+        with_port(FIRST_PORT),
+        with_port(FIRST_PORT + 100)
     );
-    let are_alike = a.ip().is_loopback() == b.ip().is_loopback() && a.is_ipv4() == b.is_ipv4();
-    ensure!(are_alike, "{} and {} cannot reach one another: name addresses of one network", a.ip(), b.ip());
+    let mixes_ip_versions = matches!((&a, &b), (Address::Ip(a), Address::Ip(b)) if a.is_ipv4() != b.is_ipv4());
+    let are_alike = a.is_loopback() == b.is_loopback() && !mixes_ip_versions;
+    ensure!(are_alike, "{a} and {b} cannot reach one another: name addresses of one network");
     Ok(())
 }
 
@@ -111,10 +113,14 @@ pub(super) fn machine(text: &str) -> Result<(Option<Name>, SocketAddr)> {
         Some((name, address)) => (Some(name.parse()?), address),
         None => (None, text),
     };
-    let without_port = || address.parse().ok().map(|ip: IpAddr| SocketAddr::new(ip, FIRST_PORT));
-    let address: SocketAddr = (address.parse().ok().or_else(without_port))
-        .context("write an IP address, not a host name: 192.0.2.1, 192.0.2.1:7100 or va=192.0.2.1")?;
-    ensure!(!address.ip().is_unspecified(), "write the address at which the other machines reach this one");
+    let with_port = match address.parse::<IpAddr>() {
+        Ok(ip) => SocketAddr::new(ip, FIRST_PORT).to_string(),
+        Err(_) if address.contains(':') => address.to_owned(),
+        Err(_) => format!("{address}:{FIRST_PORT}"),
+    };
+    let is_unspecified = with_port.parse().is_ok_and(|address: SocketAddr| address.ip().is_unspecified());
+    ensure!(!is_unspecified, "write the address at which the other machines reach this one");
+    let address = SocketAddr::from(&with_port.parse::<Address>()?);
     ensure!((1..=u16::MAX - 2).contains(&address.port()), "write a port from 1 to 65533: the next two are used, too");
     Ok((name, address))
 }
