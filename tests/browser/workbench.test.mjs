@@ -44,8 +44,7 @@ suite("the workbench", () => {
     await tab.evaluate((hash) => (location.hash = hash), browse(`${TERMS}p1`));
     await tab.sees("#resource h1", /^writing$/);
     const names = await tab.texts(".facts dd a");
-    for (const name of ["topic", "runes", "Keilschrift", ODD_LABEL, `${TERMS}p5`])
-      assert.ok(names.includes(name), name);
+    for (const name of ["topic", "runes", "Keilschrift", ODD_LABEL, "p5"]) assert.ok(names.includes(name), name);
     await tab.sees(".edge text", /^is written in$/);
     await tab.click(".graph .more");
     await tab.sees(".vertex text", /name 9$/);

@@ -6,7 +6,7 @@ import { loadLabelsOf } from "./labels.js";
 import { FORK_FONT_PX, NODE_FONT_PX, ROW, layOut } from "./layout.js";
 import { neighbours } from "./neighbours.js";
 import { Network } from "./network.js";
-import { resourceLink } from "./routes.js";
+import { termLink } from "./routes.js";
 import { displayName } from "./terms.js";
 
 const ROOTS_MAX = 100;
@@ -19,7 +19,7 @@ const MARGIN = 16;
 const NODE_HEIGHT = ROW - 6;
 const HINT = "A dot adds neighbours, a name opens the resource.";
 
-/** @type {(links: import("./network.js").Link[], centre?: string) => HTMLElement} */
+/** @type {(links: import("./network.js").Link[], centre?: import("./terms.js").Term) => HTMLElement} */
 export function graphView(links, centre) {
   if (links.length === 0) return html("p", { class: "empty" }, "There are no resources to draw.");
   const network = new Network();
@@ -68,7 +68,7 @@ export function graphView(links, centre) {
   async function expand(vertex) {
     fill(note, "Loading…");
     try {
-      await add((await neighbours(vertex.term.value)).links, vertex.term);
+      await add((await neighbours(vertex.term)).links, vertex.term);
       vertex.isExpanded = true;
       draw(vertex);
     } catch (error) {
@@ -91,7 +91,7 @@ export function graphView(links, centre) {
     if (pointerType === "mouse" && buttons === 1) frame.scrollBy(-movementX, -movementY);
   }
 
-  add(links, centre && { type: "uri", value: centre }).then(() => {
+  add(links, centre).then(() => {
     if (centre) network.roots[0].isExpanded = true;
     onWidth(frame, fit);
   });
@@ -118,11 +118,11 @@ function vertexView(node, crossings, expand) {
     onfocusin: light(true),
     onfocusout: light(false),
   };
-  const isResource = term.type === "uri";
+  const isResource = term.type === "uri" || term.type === "bnode";
   const box = { x: left, y: y - NODE_HEIGHT / 2, width, height: NODE_HEIGHT, rx: isResource ? NODE_HEIGHT / 2 : 3 };
   const middle = left + width / 2 - (isResource ? side * 7 : 0);
   const name = svg("text", { x: middle, y, "font-size": NODE_FONT_PX }, text);
-  const title = svg("title", {}, clip(displayName(term), 500), isResource && `\n${term.value}`);
+  const title = svg("title", {}, clip(displayName(term), 500), term.type === "uri" && `\n${term.value}`);
   if (!isResource) return svg("g", { class: "vertex value", ...pointing }, title, svg("rect", box), name);
   const dot = { cx: x + side * (width - NODE_HEIGHT / 2), cy: y, r: 6 };
   return svg(
@@ -131,7 +131,7 @@ function vertexView(node, crossings, expand) {
     title,
     svg("rect", box),
     svg("circle", { ...dot, ...asButton(`Add the neighbours of ${text}`, () => expand(vertex)) }),
-    svg("a", { href: resourceLink(term.value) }, name),
+    svg("a", { href: termLink(term) }, name),
   );
 }
 

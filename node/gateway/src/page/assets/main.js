@@ -20,6 +20,7 @@ import { runningPage } from "./running-page.js";
 import { startSearchBox } from "./search-box.js";
 import { startTheme } from "./theme.js";
 import { signOut, token } from "./token.js";
+import { treePage } from "./tree-page.js";
 import { startUploads } from "./upload.js";
 
 /** @typedef {(parameters: URLSearchParams, left: AbortSignal) => void} Page Called at each visit. */
@@ -37,6 +38,7 @@ startLanguageMenu(() => changes.dispatchEvent(new Event("language")));
 
 const pages = {
   data: dataPage(),
+  tree: treePage(),
   query: queryPage(),
   browse: browsePage(),
   history: historyPage(),

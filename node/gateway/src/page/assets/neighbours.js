@@ -1,7 +1,7 @@
 // The facts around a resource, in the default graph and in named graphs.
 
 import { select } from "./result.js";
-import { iriRef } from "./syntax.js";
+import { blankNodes, iriRef } from "./syntax.js";
 import { learnPredicates } from "./vocabulary.js";
 
 /** In each direction. */
@@ -9,18 +9,17 @@ export const FACTS_MAX = 500;
 
 /**
  * Rows have `predicate`, `other` and, in a named graph, `graph`. One more than `FACTS_MAX` says that there are more.
- * @param {string} iri
+ * @param {import("./terms.js").Term} resource an IRI or a blank node
  * @param {AbortSignal} [signal]
  */
-export async function neighbours(iri, signal) {
+export async function neighbours(resource, signal) {
   const read = (direction) => {
-    const pattern = factsPattern(iri, direction);
-    const text = `SELECT * { { ${pattern} } UNION { GRAPH ?graph { ${pattern} } } } LIMIT ${FACTS_MAX + 1}`;
-    return select(text, { signal, union: false });
+    const pattern = factsPattern(resource, direction);
+    const text = `SELECT ?predicate ?other ?graph { { ${pattern} } UNION { GRAPH ?graph { ${pattern} } } }`;
+    return select(`${text} LIMIT ${FACTS_MAX + 1}`, { signal, union: false });
   };
   const [outgoing, incoming] = await Promise.all([read("outgoing"), read("incoming")]);
   learnPredicates([...outgoing, ...incoming]);
-  const resource = { type: "uri", value: iri };
   const links = [
     ...outgoing.map(({ predicate, other }) => ({ from: resource, label: predicate, to: other })),
     ...incoming.map(({ predicate, other }) => ({ from: other, label: predicate, to: resource })),
@@ -28,7 +27,8 @@ export async function neighbours(iri, signal) {
   return { outgoing, incoming, links: links.filter(({ to }) => to.type !== "literal") };
 }
 
-/** @type {(iri: string, direction: "outgoing" | "incoming") => string} */
-export function factsPattern(iri, direction) {
-  return direction === "outgoing" ? `${iriRef(iri)} ?predicate ?other` : `?other ?predicate ${iriRef(iri)}`;
+/** @type {(resource: import("./terms.js").Term, direction: "outgoing" | "incoming") => string} */
+export function factsPattern({ type, value }, direction) {
+  const [binding, name] = type === "bnode" ? [`${blankNodes([value], "?node")}\n  `, "?node"] : ["", iriRef(value)];
+  return binding + (direction === "outgoing" ? `${name} ?predicate ?other` : `?other ?predicate ${name}`);
 }

@@ -1,6 +1,6 @@
 // The URLs of the pages. They are fragments, which browsers do not send, so no server logs a shared query.
 
-const ROUTE = /^#\/(data|query|browse|history|running|cluster)(?:\?(.*))?$/;
+const ROUTE = /^#\/(data|tree|query|browse|history|running|cluster)(?:\?(.*))?$/;
 
 /** @returns {{page: string, parameters: URLSearchParams}} */
 export function currentRoute() {
@@ -24,6 +24,17 @@ export function queryLink(text, at = "latest", union = undefined, infer = undefi
 /** @param {string} iri */
 export function resourceLink(iri) {
   return `#/browse?${new URLSearchParams({ iri })}`;
+}
+
+/** @param {import("./terms.js").Term} term an IRI or a blank node */
+export function termLink({ type, value }) {
+  return type === "bnode" ? `#/browse?${new URLSearchParams({ blank: value })}` : resourceLink(value);
+}
+
+/** @param {import("./tree-page.js").Route} route */
+export function treeLink({ of, by, iri }) {
+  const given = Object.entries({ of, by, iri }).filter(([, value]) => value);
+  return given.length > 0 ? `#/tree?${new URLSearchParams(given)}` : "#/tree";
 }
 
 /** @param {import("./history-filter.js").Filter} filter */

@@ -21,6 +21,13 @@ export function stringLiteral(text) {
   return `"${parts.map((part, i) => (i % 2 === 1 ? escape(part) : JSON.stringify(part).slice(1, -1))).join("")}"`;
 }
 
+/** @type {(labels: string[], variable: string) => string} A pattern that binds a variable to stored blank nodes. */
+export function blankNodes(labels, variable) {
+  const bind = (label) => `BIND (<urn:beam:function:blank-node>(${label}) AS ${variable})`;
+  // A variable that stayed unbound would match every fact.
+  return `VALUES ?label { ${labels.map(stringLiteral).join(" ")} } ${bind("?label")} FILTER BOUND(${variable})`;
+}
+
 /** The plain form of letters that Unicode does not decompose. */
 const PLAIN = { ł: "l", ø: "o", đ: "d", ħ: "h", ı: "i", ß: "ss" };
 

@@ -1,9 +1,10 @@
 // A result as a table, a page at a time, sortable by each column.
 
+import { cellView } from "./blank-view.js";
 import { assign, fill, html } from "./dom.js";
 import { number } from "./format.js";
 import { loadLabelsOf } from "./labels.js";
-import { displayName, numberOf, shortText, termView, timeOf } from "./terms.js";
+import { displayName, numberOf, shortText, timeOf } from "./terms.js";
 
 const PAGE_ROWS = 100;
 /** More resources are sorted by their IRIs: reading all of their labels would take long. */
@@ -36,7 +37,7 @@ export function tableView({ columns, rows }, prefixes) {
   }
 
   function rowView(row, i) {
-    const cells = columns.map((column) => html("td", {}, termView(row[column], prefixes)));
+    const cells = columns.map((column) => html("td", {}, cellView(row[column], prefixes)));
     return html("tr", {}, html("th", { class: "ordinal", scope: "row" }, number(first + i + 1)), cells);
   }
 

@@ -4,7 +4,7 @@ import { fill, html } from "./dom.js";
 import { clip } from "./format.js";
 import { labelOf, loadLabels } from "./labels.js";
 import { prefixedName } from "./prefixes.js";
-import { resourceLink } from "./routes.js";
+import { resourceLink, termLink } from "./routes.js";
 
 /**
  * As in SPARQL's JSON results. The value of a triple term is `{subject, predicate, object}`.
@@ -15,9 +15,13 @@ import { resourceLink } from "./routes.js";
 const XSD = "http://www.w3.org/2001/XMLSchema#";
 const NUMERIC = /#(\w*(integer|int|long|short|byte)|decimal|double|float)$/i;
 const CHARACTERS_MAX = 500;
+/** Longer labels of blank nodes, and longer namespaces, are shortened. */
+const LABEL_CHARACTERS_MAX = 12;
+const NAMESPACE_CHARACTERS_MAX = 40;
 
 /**
- * A resource links to the browse page by its label, and its IRI follows.
+ * A resource links to the browse page by its label, and its IRI follows. Without a label or a prefix, the link is the last
+ * part of the IRI, and the rest follows.
  * @type {(term: Term | undefined, prefixes: Prefixes) => HTMLElement | null}
  */
 export function termView(term, prefixes) {
@@ -25,7 +29,7 @@ export function termView(term, prefixes) {
     case "uri":
       return resourceView(term.value, prefixes, true);
     case "bnode":
-      return html("span", { class: "muted" }, shortText(term));
+      return html("a", { class: "muted", href: termLink(term), title: `_:${term.value}` }, shortText(term));
     case "triple":
       return html(
         "span",
@@ -41,7 +45,7 @@ export function termView(term, prefixes) {
   }
 }
 
-/** @type {typeof termView} As `termView`, but the IRI of a resource that has a label is a tooltip only. */
+/** @type {typeof termView} As `termView`, but nothing follows the link. Its tooltip is the IRI. */
 export function nameView(term, prefixes) {
   return term?.type === "uri" ? resourceView(term.value, prefixes, false) : termView(term, prefixes);
 }
@@ -56,7 +60,9 @@ export function displayName(term) {
 export function shortText(term) {
   if (term.type === "triple") return `<<( ${parts(term).map(shortText).join(" ")} )>>`;
   if (term.type === "uri") return term.value.split(/[/#]/).findLast(Boolean) ?? term.value;
-  return term.type === "bnode" ? `_:${term.value}` : term.value;
+  if (term.type !== "bnode") return term.value;
+  // The labels of one file differ at their ends.
+  return `_:${term.value.length > LABEL_CHARACTERS_MAX ? `…${term.value.slice(-LABEL_CHARACTERS_MAX / 2)}` : term.value}`;
 }
 
 /** @type {(term: Term) => string} Equal for equal terms. */
@@ -79,20 +85,36 @@ export function timeOf(term) {
 }
 
 function resourceView(iri, prefixes, showsIri) {
-  const prefixed = prefixedName(iri, prefixes);
-  // A graph is often named like a namespace, and `yso:` alone says little.
-  const name = clip(prefixed && !prefixed.endsWith(":") ? prefixed : iri, CHARACTERS_MAX);
+  const { namespace, name } = splitIri(iri, prefixes);
   const link = html("a", { href: resourceLink(iri), title: iri }, name);
-  const view = html("span", { class: "resource" }, link);
+  const view = html("span", { class: "resource" });
+  const draw = (rest) => fill(view, link, showsIri && rest && [" ", html("small", { title: iri }, rest)]);
+  draw(namespace);
   const showLabel = () => {
     const label = labelOf(iri);
     if (!label) return;
     fill(link, html("bdi", { lang: label["xml:lang"], dir: label["its:dir"] }, label.value));
-    if (showsIri) view.append(" ", html("small", {}, name));
+    if (showsIri) draw(namespace + name);
   };
   if (labelOf(iri)) showLabel();
   else loadLabels([iri]).then(showLabel);
   return view;
+}
+
+/** A prefixed name, or else the last part of an IRI and a short form of what comes before it. */
+function splitIri(iri, prefixes) {
+  const prefixed = prefixedName(iri, prefixes);
+  // A graph is often named like a namespace, and `yso:` alone says little.
+  if (prefixed && !prefixed.endsWith(":")) return { namespace: "", name: clip(prefixed, CHARACTERS_MAX) };
+  const [, start, path] = /^([^/#]+(?:\/\/[^/#]*[/#]|\/(?!\/)|#))(.+)$/.exec(iri) ?? [];
+  if (!path) return { namespace: "", name: clip(iri, CHARACTERS_MAX) };
+  const parts = path.match(/[^/#]+[/#]*|[/#]+/g);
+  // A number says more together with the part before it, as in `place/4711`.
+  const name = parts.splice(/\p{L}/u.test(parts.at(-1)) ? -1 : -2).join("");
+  const host = start.replace(/^https?:\/\//i, "");
+  const isLong = (host + parts.join("")).length > NAMESPACE_CHARACTERS_MAX && parts.length > 1;
+  const namespace = host + (isLong ? `…/${parts.at(-1)}` : parts.join(""));
+  return { namespace: clip(namespace, CHARACTERS_MAX), name: clip(name, CHARACTERS_MAX) };
 }
 
 function literalView(term, prefixes) {
@@ -106,8 +128,8 @@ function literalView(term, prefixes) {
   let tag = null;
   if (term["xml:lang"]) tag = `@${[term["xml:lang"], term["its:dir"]].filter(Boolean).join("--")}`;
   else if (datatype && datatype !== `${XSD}string` && !isNumeric(term))
-    tag = prefixedName(datatype, prefixes) ?? datatype;
-  return html("span", {}, text, more, tag && html("small", { class: "tag" }, tag));
+    tag = splitIri(datatype, prefixes).name;
+  return html("span", {}, text, more, tag && html("small", { class: "tag", title: datatype }, tag));
 }
 
 function isNumeric(term) {

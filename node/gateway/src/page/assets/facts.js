@@ -1,0 +1,46 @@
+// The facts of one subject or object, grouped by their predicates.
+
+import { fill, html } from "./dom.js";
+import { number } from "./format.js";
+import { NAMES } from "./labels.js";
+import { languageRank } from "./language.js";
+import { displayName, nameView, termKey } from "./terms.js";
+import { TYPE } from "./vocabulary.js";
+
+/** Of one predicate, until the user asks for all. */
+const VALUES_MAX = 12;
+
+/**
+ * @param {import("./result.js").Row[]} rows with `predicate` and `other`
+ * @param {import("./prefixes.js").Prefixes} prefixes
+ * @param {(same: import("./result.js").Row[]) => any} valueView gets the rows of one value, which several graphs may have
+ */
+export function factsView(rows, prefixes, valueView) {
+  const byPredicate = [...Map.groupBy(rows, ({ predicate }) => predicate.value).values()];
+  const name = ([{ predicate }]) => displayName(predicate);
+  byPredicate.sort((a, b) => place(a[0]) - place(b[0]) || name(a).localeCompare(name(b)));
+  const entry = (own) => [
+    html("dt", {}, nameView(own[0].predicate, prefixes)),
+    html("dd", {}, valuesView(own, valueView)),
+  ];
+  return html("dl", { class: "facts" }, byPredicate.map(entry));
+}
+
+/** Names come first, then classes, other texts, links, and blank nodes. */
+function place({ predicate, other }) {
+  const kinds = [NAMES.includes(predicate.value), predicate.value === TYPE, other.type === "literal"];
+  return [...kinds, other.type !== "bnode", true].indexOf(true);
+}
+
+function valuesView(rows, valueView) {
+  const values = [...Map.groupBy(rows, ({ other }) => termKey(other)).values()];
+  const rank = ([{ other }]) => (other.type === "bnode" ? Number.MAX_VALUE : languageRank(other["xml:lang"]));
+  values.sort((a, b) => rank(a) - rank(b) || displayName(a[0].other).localeCompare(displayName(b[0].other)));
+  const item = (same) => html("li", {}, valueView(same));
+  const first = values.slice(0, VALUES_MAX).map(item);
+  const showAll = { class: "small", onclick: () => fill(list, first, values.slice(VALUES_MAX).map(item)) };
+  const more =
+    values.length > VALUES_MAX && html("li", {}, html("button", showAll, `Show all ${number(values.length)}`));
+  const list = html("ul", {}, first, more);
+  return list;
+}
