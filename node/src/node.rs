@@ -67,7 +67,7 @@ pub struct NodeOptions {
     pub view_store: StoreOptions,
     /// The directory that is watched for a renewed certificate; `None` if there won't be one.
     pub certs: Option<PathBuf>,
-    /// The directory for revocations and quarantined queries that come from other nodes; `None` to forget them at the next start.
+    /// The directory for revocations, renewals and quarantined queries that come from other nodes; `None` to forget them at the next start.
     pub data: Option<PathBuf>,
     /// How it finds queries that end it or hang; `None` if it runs none, and in a simulation.
     pub watch: Option<WatchOptions>,
@@ -98,8 +98,7 @@ impl NodeOptions {
             true => Some(open_or_unavailable(&directory.join("log"))?),
             false => None,
         };
-        let mut credentials = Credentials::load(certs, name.as_str())?;
-        trust::remember(env, &mut credentials, directory)?;
+        let credentials = trust::load(env, certs, &name, directory)?;
         let runs_queries = node.has_role(Role::View) || node.has_role(Role::Api);
         let watch = runs_queries.then(|| WatchOptions {
             directory: directory.to_owned(),

@@ -47,8 +47,10 @@ pub struct Trust {
 }
 
 /// The credentials of a node, with the renewal and the revocations that it has received from others before it was restarted.
-pub fn remember(env: &Env, credentials: &mut Credentials, data: &Path) -> Result<(), CertError> {
-    credentials.revoke(env, &Revocations::load(data)?).map(drop)
+pub fn load(env: &Env, certs: &Path, name: &Name, data: &Path) -> Result<Credentials, CertError> {
+    let mut credentials = CredentialFiles::new(certs.into(), name.as_str(), Some(data.into())).load(env)?;
+    credentials.revoke(env, &Revocations::load(data)?)?;
+    Ok(credentials)
 }
 
 impl Trust {

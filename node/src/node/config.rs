@@ -6,9 +6,10 @@
 //! Host names are resolved for each report, since a node that restarts would have to resolve them, too.
 
 use crate::trust::Trust;
+use beam_certs::Validity;
 use beam_wire::env::Env;
 use beam_wire::message::config::{ClientCertificate, ConfigReport, NodeConfig, NodeConfigReply};
-use beam_wire::quic::{Directory, Incoming, Lane, NodeAddress, PeerInfo, Peers};
+use beam_wire::quic::{Directory, Incoming, Lane, NodeAddress, Peer, Peers};
 use beam_wire::topology::{Address, LiveTopology};
 use beam_wire::{CallError, ClientRole, Name};
 use futures::future::join_all;
@@ -69,7 +70,7 @@ impl ConfigChecks {
             time: self.env.unix_time(),
             unapplied: self.topology.unapplied(),
             authority_expiry: self.trust.authority_expiry(),
-            clients: self.peers.connections().iter().filter_map(client_certificate).collect(),
+            clients: self.peers.clients().iter().filter_map(client_certificate).collect(),
         }
     }
 
@@ -113,12 +114,14 @@ impl ConfigChecks {
     }
 }
 
-fn client_certificate(peer: &PeerInfo) -> Option<ClientCertificate> {
+fn client_certificate(connection: &Peer) -> Option<ClientCertificate> {
+    let peer = connection.info();
+    let Validity { not_before, not_after } = Validity::of_peer(connection);
     Some(ClientCertificate {
         client: peer.identity.name().clone(),
         boot: peer.hello.boot,
         is_admin: peer.identity.client_role()? == ClientRole::Admin,
-        not_before: peer.not_before,
-        not_after: peer.not_after,
+        not_before,
+        not_after,
     })
 }
