@@ -30,5 +30,9 @@ sed -i "s|=/usr/bin/|=$work/root/usr/bin/|" "$prune.service"
 command=$(sed -n 's/^ExecStart=//p' "$prune.service")
 refuses no-backup env -i BEAM_BACKUP_URL=no-backup BEAM_BACKUP_KEEP=35d sh -c "$command"
 
+renew=root/usr/lib/systemd/system/beam-renew
+sed -i "s|=/usr/bin/|=$work/root/usr/bin/|" "$renew.service"
+refuses no-authority env -i BEAM_CERTS=no-authority sh -c "$(sed -n 's/^ExecStart=//p' "$renew.service")"
+
 needs systemd-analyze
-systemd-analyze verify --man=no root/usr/lib/systemd/system/beam-{node@,http}.service "$prune".{service,timer}
+systemd-analyze verify --man=no root/usr/lib/systemd/system/beam-{node@,http}.service {"$prune","$renew"}.{service,timer}
