@@ -48,6 +48,7 @@ pub const ASSETS: &[(&str, &str)] = &[
     ("language.js", include_str!("assets/language.js")),
     ("layout.js", include_str!("assets/layout.js")),
     ("lexer.js", include_str!("assets/lexer.js")),
+    ("login.js", include_str!("assets/login.js")),
     ("main.js", include_str!("assets/main.js")),
     ("neighbours.js", include_str!("assets/neighbours.js")),
     ("network.js", include_str!("assets/network.js")),

@@ -197,7 +197,8 @@ async function send(path, request, transport = fetch) {
     if (response.ok) return response;
     // A proxy in between may answer with something other than a problem document.
     const document = await response.json().catch(() => ({}));
-    if (response.status === 401 && (token.get() !== sent || (await askForToken()))) continue;
+    const why = Boolean(sent) && `The token was refused: ${document.detail ?? "it is unknown"}.`;
+    if (response.status === 401 && (token.get() !== sent || (await askForToken(why)))) continue;
     // The database was replaced or recovered, and no longer has that write.
     if (response.status === 409 && session) written = "";
     else throw new Problem({ title: `HTTP ${response.status}`, ...document, status: response.status });

@@ -1,7 +1,7 @@
 // The way in: asks the gateway who it is, then shows the page that the URL's fragment names.
 //
-// Each page is a `*-page.js`. Only `gateway.js` sends requests, and only `dom.js` makes elements. No string is ever
-// parsed as markup, so data, queries and errors stay text. `syntax.js` does the same for texts that go into SPARQL.
+// Each page is a `*-page.js`. Only `gateway.js` and `login.js` send requests, and only `dom.js` makes elements. No string
+// is ever parsed as markup, so data, queries and errors stay text. `syntax.js` does the same for texts that go into SPARQL.
 
 import { browsePage } from "./browse-page.js";
 import { clusterPage } from "./cluster-page.js";
@@ -19,7 +19,7 @@ import { currentRoute } from "./routes.js";
 import { runningPage } from "./running-page.js";
 import { startSearchBox } from "./search-box.js";
 import { startTheme } from "./theme.js";
-import { signOut, token } from "./token.js";
+import { acceptLogin, signIn, signOut, token } from "./token.js";
 import { treePage } from "./tree-page.js";
 import { startUploads } from "./upload.js";
 
@@ -28,6 +28,7 @@ import { startUploads } from "./upload.js";
 const RETRY_MS = 2000;
 
 startTheme();
+await acceptLogin();
 Object.assign(info, await connect());
 setStandardPrefixes(info.prefixes);
 drawCaller();
@@ -67,10 +68,13 @@ async function connect() {
 }
 
 function drawCaller() {
-  fill(byId("about"), info.token ? `${info.token} (${info.role})` : info.cluster);
+  fill(byId("about"), info.token && !info.anonymous ? `${info.user ?? info.token} (${info.role})` : info.cluster);
   byId("about").title = `Cluster ${info.cluster}, Beam ${info.software}`;
   byId("sign-out").hidden = !token.get();
   byId("sign-out").addEventListener("click", signOut);
+  byId("begin-sign-in").hidden = !info.anonymous;
+  byId("begin-sign-in").addEventListener("click", signIn);
+  for (const element of document.querySelectorAll(".for-signed-in")) element.hidden = info.anonymous;
 }
 
 function show() {

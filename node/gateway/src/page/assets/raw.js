@@ -1,5 +1,6 @@
 // A result as the gateway writes it. Another format repeats the query at the same version.
 
+import { info } from "./database.js";
 import { choice, fill, html } from "./dom.js";
 import { number } from "./format.js";
 import { query } from "./gateway.js";
@@ -44,7 +45,9 @@ export function rawView({ text: source, union, infer }, first, kind) {
     fill(body, html("p", { class: "empty" }, "Running…"));
     try {
       const accept = format.value;
-      show(accept === first.type ? first : await query(source, { at: first.version, union, infer, accept, signal }));
+      // Without a token, that version can be read only until the next write.
+      const at = info.anonymous ? "latest" : first.version;
+      show(accept === first.type ? first : await query(source, { at, union, infer, accept, signal }));
     } catch (error) {
       if (!signal.aborted) fill(body, problemView(error));
     }

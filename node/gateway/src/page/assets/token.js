@@ -1,6 +1,7 @@
 // The bearer token, and the dialog that asks for it.
 
-import { byId } from "./dom.js";
+import { byId, fill } from "./dom.js";
+import { findProvider, finishLogin, leaveFor } from "./login.js";
 import { stored } from "./storage.js";
 
 export const token = stored("sessionStorage", "token", "");
@@ -16,15 +17,34 @@ export function signOut() {
   location.reload();
 }
 
-/** Resolves to whether the user entered a token. Requests that are refused together share one dialog. */
-export function askForToken() {
+/** Takes the JWT if the browser has just come back from an identity provider. */
+export async function acceptLogin() {
+  try {
+    token.set((await finishLogin()) ?? token.get());
+  } catch (error) {
+    await askForToken(error.message);
+  }
+}
+
+/** For a visitor who reads without a token. */
+export async function signIn() {
+  if (await askForToken()) location.reload();
+}
+
+/**
+ * Resolves to whether the user entered a token. Requests that are refused together share one dialog.
+ * @param {string | false} [why] what was wrong with the last attempt
+ */
+export function askForToken(why = false) {
   asking ??= new Promise((resolve) => {
     const dialog = byId("sign-in");
-    byId("token-refused").hidden = !token.get();
+    explain(why);
+    offerProvider();
     dialog.returnValue = "";
     dialog.onclose = () => {
       const isEntered = dialog.returnValue === "token";
-      if (isEntered) token.set(byId("token").value.trim());
+      // A refused token would keep its holder from what is public.
+      token.set(isEntered ? byId("token").value.trim() : "");
       byId("token").value = "";
       asking = null;
       resolve(isEntered);
@@ -32,4 +52,16 @@ export function askForToken() {
     dialog.showModal();
   });
   return asking;
+}
+
+function explain(why) {
+  fill(byId("token-refused"), why).hidden = !why;
+}
+
+async function offerProvider() {
+  const provider = await findProvider();
+  byId("provider").hidden = !provider;
+  if (!provider) return;
+  const button = fill(byId("use-provider"), `Sign in at ${new URL(provider.issuer).host}`);
+  button.onclick = () => leaveFor(provider).catch((error) => explain(error.message));
 }
