@@ -14,7 +14,7 @@ use beam_client::{Client, ClientOptions};
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::demo::checks;
-use beam_node::node::{Ending, FromBackup, Node, NodeOptions, log_options};
+use beam_node::node::{Ending, FromBackup, Node, NodeOptions, NotReady, log_options};
 use beam_remote::log::RemoteLog;
 use beam_testbed::{TopologyBuilder, eventually};
 use beam_view::storage::StoreOptions;
@@ -348,6 +348,11 @@ impl SimCluster {
     /// Whether a node is running.
     pub fn is_running(&self, name: &Name) -> bool {
         self.running.contains_key(name)
+    }
+
+    /// The check that a running node serves at `/health`.
+    pub fn readiness(&self, name: &Name) -> Result<impl Fn() -> Result<(), NotReady> + use<>> {
+        Ok(self.running.get(name).with_context(|| format!("{name} does not run"))?.readiness())
     }
 
     /// Restarts the nodes that have requested it. Fails if a node has failed.

@@ -37,12 +37,17 @@ pub struct Args {
     /// Serve the metrics of this node at http://ADDRESS/metrics, and its checks at /health and /health/live, without a token
     #[arg(long, env = "BEAM_METRICS", value_name = "ADDRESS", value_parser = super::http::address)]
     metrics: Option<SocketAddr>,
-    /// The processor time after which a query that does not stop counts as hung; the process then ends, unless it is a voter's
-    #[arg(long, env = "BEAM_HUNG_AFTER", value_name = "SECONDS", default_value_t = HUNG_AFTER.as_secs(),
-          value_parser = clap::value_parser!(u64).range(1..))]
-    hung_after: u64,
+    /// The processor time after which a query that does not stop counts as hung; the process then ends, unless it is a voter's.
+    /// By default 10s
+    #[arg(long, env = "BEAM_HUNG_AFTER", value_name = "DURATION", value_parser = at_least_a_second)]
+    hung_after: Option<Duration>,
     #[command(flatten)]
     backup: FromBackupArgs,
+}
+
+fn at_least_a_second(text: &str) -> Result<Duration, String> {
+    let duration = super::duration::parse(text)?;
+    if duration < Duration::from_secs(1) { Err("it must be at least 1s".into()) } else { Ok(duration) }
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -73,7 +78,7 @@ pub fn run(args: Args) -> Result<()> {
             let mut options = NodeOptions::in_directory(&env, live.get(), args.name.clone(), &certs, &args.data)?;
             if let Some(watch) = &mut options.watch {
                 watch.may_exit = true;
-                watch.hung_after = Duration::from_secs(args.hung_after);
+                watch.hung_after = args.hung_after.unwrap_or(HUNG_AFTER);
                 watch.directory = service::runtime_directory(&args.name).unwrap_or_else(|| args.data.clone());
             }
             options.backup.clone_from(&backup);
