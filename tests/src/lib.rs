@@ -224,6 +224,7 @@ impl SimCluster {
             view_directory: self.view_directory(name),
             view_store: self.store_options(),
             reset_key,
+            audit: None,
             backup: self.backup.clone(),
         };
         (self.adjust)(&mut options);

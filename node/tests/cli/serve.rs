@@ -190,6 +190,38 @@ fn machines_that_cannot_form_a_cluster_are_refused() {
 }
 
 #[test]
+fn a_topology_has_host_names_and_may_be_in_utf_16() {
+    let home = Home::empty(BEAM).unwrap();
+    let file = home.path().join("topology.toml");
+    let check = || {
+        let output = home.run(&["topology", "check", "--output", "json"]);
+        (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap())
+    };
+    succeeds(&home.run(&["topology", "init", "va=DB1.example", "or=db2.example:8100", "ie=192.0.2.3"]));
+    let marked = format!("\u{FEFF}{}", fs::read_to_string(&file).unwrap());
+    let saved = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    fs::write(&file, &saved).unwrap();
+    succeeds(&home.run(&["topology", "add", "fr=db4.example"]));
+    assert_eq!(fs::read(file.with_extension("toml.old")).unwrap(), saved);
+
+    let (code, report) = check();
+    assert_eq!((code, &report["valid"], &report["warnings"]), (Some(0), &json!(true), &json!([])));
+    let places = [1, 5, 6, 9].map(|index| ["address", "bind"].map(|key| &report["nodes"][index][key]));
+    let expected = [
+        ["db1.example:7101", "[::]:7101"],
+        ["db2.example:8102", "[::]:8102"],
+        ["192.0.2.3:7100", "192.0.2.3:7100"],
+        ["db4.example:7100", "[::]:7100"],
+    ];
+    assert_eq!(json!(places), json!(expected));
+
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("db4.example:7100", "db1.example:7100")).unwrap();
+    let (code, report) = check();
+    assert_eq!((code, &report["valid"]), (Some(1), &json!(false)));
+    assert_eq!(report["errors"][0]["message"], "nodes va-log and fr-log have the same address db1.example:7100");
+}
+
+#[test]
 fn a_command_in_a_copied_folder_does_not_reach_the_original() {
     let [original, copy] = [(); 2].map(|()| Home::empty(BEAM).unwrap());
     write(&original, "a.nt", "<urn:s> <urn:p> \"1\" .\n");

@@ -3,16 +3,19 @@
 #![allow(clippy::disallowed_methods, reason = "these tests run processes, in real time")]
 
 mod access;
+mod audit;
 mod cluster;
 mod endpoints;
 mod external;
 mod federation;
 mod history;
 mod manual;
+mod nodes;
 mod other_store;
 mod page;
 mod protocol;
 mod proxies;
+mod public;
 mod settings;
 mod shapes;
 mod shares;

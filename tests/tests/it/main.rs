@@ -18,6 +18,7 @@ mod frequent;
 mod healing;
 mod health;
 mod history;
+mod hosts;
 mod log;
 mod log_outage;
 mod overload;

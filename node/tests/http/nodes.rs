@@ -1,0 +1,63 @@
+//! The health checks of nodes that run as processes, and find each other by a host name.
+
+use crate::cluster::{BEAM, Expect, Home, Server, becomes};
+use beam_node::local::ports::free_address;
+use beam_testbed::TopologyBuilder;
+use beam_wire::Role;
+use beam_wire::topology::Address;
+use std::net::SocketAddr;
+
+#[test]
+fn a_node_is_live_without_a_quorum_and_ready_once_it_has_caught_up() {
+    let home = home_with_host_names();
+    let start = |name: &str| {
+        Server::start(&mut home.command(&format!("node --name {name} --data {name} --metrics 127.0.0.1:0")))
+    };
+    let status = |node: &Server| node.get("/health").reply().status;
+    let lacks_log = |node: &Server| node.get("/health").expect(503).text().contains("the log cannot be read");
+
+    // Neither node is ready before the other log node has started, and the log forms all the same.
+    let (first, mut view) = (start("log-va"), start("view-va"));
+    for node in [&first, &view] {
+        assert_eq!(node.get("/health/live").expect(200).text(), "ok\n");
+        becomes(true, || lacks_log(node));
+    }
+    view.get("/health").header("host", "other.example").refused(503, "the node is not ready");
+    let second = start("log-or");
+    for node in [&first, &second, &view] {
+        becomes(200, || status(node));
+    }
+    home.run("update INSERT{<urn:s><urn:p>1}WHERE{}").unwrap();
+    assert!(home.run("log members").unwrap().contains("log-or"));
+
+    // A view that has caught up still serves recent reads without a quorum. One that starts cannot know what it lacks.
+    drop(second);
+    view.get("/health").expect(200);
+    view.process.stop().unwrap();
+    let view = start("view-va");
+    becomes(true, || lacks_log(&view));
+    for node in [&first, &view] {
+        node.get("/health/live").header("host", "other.example").expect(200);
+    }
+    let _second = start("log-or");
+    becomes(200, || status(&view));
+}
+
+/// Two voters and a view, all at `localhost`, in a file as Windows PowerShell saves it.
+fn home_with_host_names() -> Home {
+    let nodes = TopologyBuilder::new(&["va", "or"]).everywhere("log", &[Role::Log]);
+    let mut topology = nodes.node("view-va", "va", &[Role::View, Role::Api]).build_on_loopback().unwrap();
+    topology.verdicts.slots_log2 = 16;
+    topology.zone = "beam.invalid".into();
+    for node in &mut topology.nodes {
+        let port = free_address().unwrap().port();
+        node.address = SocketAddr::from(&Address::Host { name: "localhost".into(), port });
+    }
+    let home = Home(beam_testbed::Home::new(BEAM, &topology).unwrap());
+    let text = format!("\u{FEFF}{}", beam_testbed::to_toml(&topology).unwrap().replace('\n', "\r\n"));
+    std::fs::write(home.path("topology.toml"), Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
+    for command in ["cert ca", "cert node", "cert client --role admin admin"] {
+        home.run(command).unwrap();
+    }
+    home
+}
