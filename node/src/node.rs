@@ -4,6 +4,7 @@
 //! same node. If a task that owns state ends, the whole node stops, and its replicas take over. A log disk that fails takes
 //! only the log role out of service.
 
+mod audit;
 mod config;
 mod memory;
 mod readiness;
@@ -19,6 +20,7 @@ use crate::trust::{self, Trust};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_control::health::Restoring;
+use beam_control::telemetry::audit::Audit;
 use beam_control::truncation::TruncateOptions;
 use beam_disk::private;
 use beam_disk::{Disk, open_or_unavailable};
@@ -75,6 +77,8 @@ pub struct NodeOptions {
     pub reset_key: [u8; 64],
     /// The backup that it is restored from, or that it follows.
     pub backup: Option<FromBackup>,
+    /// Where it records the calls of clients.
+    pub audit: Option<Audit>,
 }
 
 impl NodeOptions {
@@ -109,6 +113,7 @@ impl NodeOptions {
         Ok(NodeOptions {
             watch,
             backup: None,
+            audit: None,
             format: FORMAT,
             listen: node.bind(),
             log_disk,
@@ -201,7 +206,8 @@ impl Node {
         let guard = quarantine::start(&env, &node.name, options.data.as_deref(), options.watch).await;
         let scratch_directory = options.data.clone().unwrap_or_else(std::env::temp_dir);
         let trust = Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
-        let roles = Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone()));
+        let roles =
+            Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone(), options.audit));
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks().serve("trust.spread", trust.clone().spread(peers.clone())).detach();

@@ -37,7 +37,7 @@ pub struct Connection {
     pub client: String,
     /// A writable directory for renewals of that certificate; by default the directory of the certificates
     #[arg(long, env = "BEAM_STATE", value_name = "DIR", hide_short_help = true)]
-    state: Option<PathBuf>,
+    pub state: Option<PathBuf>,
     /// Prefer nodes of this datacenter; by default the first one of the topology
     #[arg(long, env = "BEAM_DATACENTER", value_name = "NAME")]
     pub datacenter: Option<Name>,

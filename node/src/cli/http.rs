@@ -100,7 +100,7 @@ pub struct GatewayArgs {
 impl GatewayArgs {
     /// The options of the gateway, with its certificate read. It refuses what would keep the gateway from starting.
     /// `state` is a directory that the gateway may write.
-    pub fn options(&self, env: &Env, state: Option<&Path>) -> Result<GatewayOptions> {
+    pub fn options(&self, env: &Env, state: &Path) -> Result<GatewayOptions> {
         let files = self.tls_cert.clone().zip(self.tls_key.clone());
         let files = files.map(|(certificate, key)| TlsFiles { certificate, key, client_ca: self.client_ca.clone() });
         let site = Site {
@@ -113,7 +113,7 @@ impl GatewayArgs {
             file,
             is_optional: self.tokens.is_none(),
             is_public: self.public,
-            state: state.map(Path::to_owned),
+            state: state.to_owned(),
         });
         let login = self.login_client.clone().map(|client| Login { client, parameters: self.login_parameter.clone() });
 
@@ -178,7 +178,8 @@ pub fn run(args: Args) -> Result<()> {
         let mut signals = StopSignals::listen()?;
         let connection = &args.connection;
         let process = Env::real(Arc::new(Resolver::new(&[])?));
-        let mut options = args.gateway.options(&process, None)?;
+        let state = connection.state.clone().unwrap_or_else(|| connection.certs());
+        let mut options = args.gateway.options(&process, &state)?;
         let audit = args.gateway.audit.open(&process)?;
         options.audit = audit.as_ref().map(AuditFile::audit);
         options.limits.timeout = connection.limit();

@@ -2,6 +2,7 @@
 
 mod monitoring;
 
+use super::audit::AuditArgs;
 use super::connect::{default_node_certs, resolver, topology_at};
 use super::from_backup::FromBackupArgs;
 use super::logging::note;
@@ -10,6 +11,7 @@ use super::threads::Process;
 use super::{service, with_port_hint};
 use crate::node::{Ending, Node, NodeOptions};
 use anyhow::{Result, bail};
+use beam_control::telemetry::audit::AuditFile;
 use beam_quarantine::HUNG_AFTER;
 use beam_wire::Name;
 use beam_wire::env::Env;
@@ -42,6 +44,8 @@ pub struct Args {
     #[arg(long, env = "BEAM_HUNG_AFTER", value_name = "DURATION", value_parser = at_least_a_second)]
     hung_after: Option<Duration>,
     #[command(flatten)]
+    audit: AuditArgs,
+    #[command(flatten)]
     backup: FromBackupArgs,
 }
 
@@ -63,8 +67,10 @@ pub fn run(args: Args) -> Result<()> {
     Process::Node(&node.roles).serve(async {
         let resolver = resolver(&topology)?;
         let process = Env::real(resolver.clone());
+        let audit_file = args.audit.open(&process)?;
+        let audit = audit_file.as_ref().map(AuditFile::audit);
         let monitoring = match args.metrics {
-            Some(address) => Some(Monitoring::start(&process, address, &topology.cluster, node).await?),
+            Some(address) => Some(Monitoring::start(&process, address, &topology.cluster, node, audit.clone()).await?),
             None => None,
         };
         let backup = args.backup.prepare(&process, &topology, node, &args.data).await?;
@@ -82,6 +88,7 @@ pub fn run(args: Args) -> Result<()> {
                 watch.directory = service::runtime_directory(&args.name).unwrap_or_else(|| args.data.clone());
             }
             options.backup.clone_from(&backup);
+            options.audit.clone_from(&audit);
             let listen = options.listen;
             let node = Node::start_following(env, options, live.clone()).await.map_err(|error| {
                 let hint =

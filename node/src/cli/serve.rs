@@ -85,7 +85,7 @@ pub fn run(args: Args) -> Result<()> {
     Process::Node(&Role::ALL).serve(async {
         let mut signals = StopSignals::listen()?;
         let env = Env::real(Arc::new(Resolver::new(&[])?));
-        let mut options = args.gateway.options(&env, Some(&args.topology.with_file_name(DATA)))?;
+        let mut options = args.gateway.options(&env, &args.topology.with_file_name(DATA))?;
         let audit = args.gateway.audit.open(&env)?;
         options.audit = audit.as_ref().map(AuditFile::audit);
         // A typing error leaves no new database behind.
@@ -103,7 +103,7 @@ pub fn run(args: Args) -> Result<()> {
         args.check_port()?;
 
         let _watchdog = service::watchdog(&env);
-        let mut cluster = folder.start(backup).await?;
+        let mut cluster = folder.start(backup, options.audit.clone()).await?;
         cluster.follow(&args.topology);
         let start = Start::connect(&args, &folder, &cluster, options).await?;
         let open_at = env.now() + HEAD_START;

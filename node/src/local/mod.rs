@@ -16,6 +16,7 @@ use crate::node::{Ending, FromBackup, Node, NodeOptions};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions, config};
+use beam_control::telemetry::audit::Audit;
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::{Dns, Env, Sizes, Task};
 use beam_wire::quic::OwnNode;
@@ -44,6 +45,7 @@ const CERTIFY_EVERY: Duration = Duration::from_secs(3600);
 pub struct Local {
     /// The backup that nodes are started from.
     pub backup: Option<FromBackup>,
+    audit: Option<Audit>,
     /// The topology at the start.
     topology: Arc<Topology>,
     /// The topology as the nodes have it now.
@@ -100,17 +102,19 @@ impl Local {
         directory: &Path,
         node: Name,
         backup: Option<FromBackup>,
+        audit: Option<Audit>,
     ) -> Result<Local> {
         let resolver = config::resolver(&topology)?;
         let wan = Wan::new(Lab::None, &topology)?;
         let env = Env::real(resolver.clone());
-        Local { own: vec![node], resolver, backup, ..Local::new(topology, directory, wan) }.run(&env).await
+        Local { own: vec![node], resolver, backup, audit, ..Local::new(topology, directory, wan) }.run(&env).await
     }
 
     fn new(topology: Topology, directory: &Path, wan: Wan) -> Local {
         let live = LiveTopology::new(topology.clone());
         Local {
             backup: None,
+            audit: None,
             own: topology.nodes.iter().map(|node| node.name.clone()).collect(),
             resolver: Arc::new(LocalDns::without_server(&live)),
             live,
@@ -195,8 +199,8 @@ impl Local {
         let env = self.env_of(&node.datacenter, &node.roles).child(name.as_str());
         let directory = node_directory(&self.directory, name);
         let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
-        let starting =
-            Node::start_following(env, NodeOptions { backup: self.backup.clone(), ..options }, self.live.clone());
+        let options = NodeOptions { backup: self.backup.clone(), audit: self.audit.clone(), ..options };
+        let starting = Node::start_following(env, options, self.live.clone());
         let node = starting.await.with_context(|| format!("cannot start node {name}"))?;
         if self.own.len() == 1 {
             node.announce_as(&self.only_node);

@@ -1,11 +1,13 @@
 //! The roles that a node runs: which of them serves a call, and what they report together.
 
+use super::audit;
 use super::config::ConfigChecks;
 use super::restore::Step;
 use crate::trust::Trust;
 use beam_api::ApiRole;
 use beam_backup::continuous::standby::StandbyLog;
 use beam_control::health::Restoring;
+use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::calls::Calls;
 use beam_log::LogRole;
 use beam_quarantine::Guard;
@@ -18,7 +20,7 @@ use beam_wire::message::kind::{Server, about};
 use beam_wire::message::metrics::{NodeMetrics, NodeMetricsReply};
 use beam_wire::message::node::{NodeKinds, NodeKindsReply};
 use beam_wire::message::support::Support;
-use beam_wire::quic::{Incoming, Peers, Service};
+use beam_wire::quic::{Incoming, PeerInfo, Peers, Service};
 use beam_wire::topology::{self, Topology};
 use beam_wire::{CallError, Code, Name};
 use futures::future::{BoxFuture, FutureExt, OptionFuture};
@@ -35,6 +37,7 @@ pub struct Roles {
     /// In Unix time.
     started: Duration,
     calls: Arc<Calls>,
+    audit: Option<Audit>,
     hello: Hello,
     trust: Arc<Trust>,
     pub guard: Guard,
@@ -74,6 +77,7 @@ impl Roles {
         format: u16,
         trust: Arc<Trust>,
         guard: Guard,
+        audit: Option<Audit>,
     ) -> Roles {
         let hello = Hello {
             cluster: topology.cluster.clone(),
@@ -87,7 +91,16 @@ impl Roles {
             boot: env.random_u64(),
         };
         let calls = Calls::new(env, node.name.clone(), node.datacenter.clone());
-        Roles { env: env.clone(), started: env.unix_time(), calls, hello, trust, guard, running: RwLock::default() }
+        Roles {
+            env: env.clone(),
+            started: env.unix_time(),
+            calls,
+            audit,
+            hello,
+            trust,
+            guard,
+            running: RwLock::default(),
+        }
     }
 
     pub fn running(&self) -> RwLockReadGuard<'_, Running> {
@@ -177,9 +190,18 @@ impl Service for Roles {
         Support::current()
     }
 
+    fn denied(&self, peer: &PeerInfo, error: &CallError) {
+        self.audit.iter().for_each(|file| audit::denied(file, peer, error));
+    }
+
     fn serve(&self, call: Incoming) -> Serving {
-        let serving = call.into_current().and_then(|call| self.dispatch(call).ok_or_else(|| self.refusal()));
-        serving.unwrap_or_else(|error| futures::future::ready(Err(error)).boxed())
+        let fail = |error| futures::future::ready(Err(error)).boxed();
+        let serve = |call| self.dispatch(call).unwrap_or_else(|| fail(self.refusal()));
+        match (call.into_current(), &self.audit) {
+            (Ok(call), Some(file)) => audit::observe(file, call, serve),
+            (Ok(call), None) => serve(call),
+            (Err(error), _) => fail(error),
+        }
     }
 }
 

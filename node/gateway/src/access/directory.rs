@@ -24,7 +24,7 @@ pub struct TokenOptions {
     /// Whether everybody reads all graphs, unless the file has an anonymous token.
     pub is_public: bool,
     /// The directory that keeps the keys of identity providers for the next start.
-    pub state: Option<PathBuf>,
+    pub state: PathBuf,
 }
 
 /// The callers of one reading of the file.
@@ -118,7 +118,7 @@ impl Reader {
         let mut known = self.last.issuers.iter().chain(&new.issuers).map(|listed| &listed.provider);
         match known.find(|provider| provider.source == source) {
             Some(provider) => provider.clone(),
-            None => Arc::new(Provider::start(&self.env, source, self.options.state.as_deref())),
+            None => Arc::new(Provider::start(&self.env, source, &self.options.state)),
         }
     }
 }

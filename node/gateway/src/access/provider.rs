@@ -82,9 +82,9 @@ pub struct Endpoints {
 
 impl Provider {
     /// `directory` keeps the keys for the next start.
-    pub fn start(env: &Env, source: Source, directory: Option<&Path>) -> Provider {
+    pub fn start(env: &Env, source: Source, directory: &Path) -> Provider {
         let name = format!("issuer-{}.json", &blake3::hash(source.issuer.as_bytes()).to_hex()[..32]);
-        let copy = directory.filter(|_| source.file.is_none()).map(|directory| directory.join(name));
+        let copy = source.file.is_none().then(|| directory.join(name));
         let (sender, state) = watch::channel(State::default());
         let wanted = Arc::new(Notify::new());
         let follower = Follower { env: env.clone(), source: source.clone(), copy, state: sender };

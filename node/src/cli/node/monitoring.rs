@@ -7,6 +7,7 @@ use crate::cli::with_port_hint;
 use crate::node::{Node, NotReady};
 use anyhow::{Context, Result};
 use beam_control::health::Restoring;
+use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::metrics;
 use beam_control::telemetry::prometheus::Exposition;
 use beam_gateway::scrape::{self, Source};
@@ -30,6 +31,7 @@ struct Reports {
     cluster: Name,
     datacenter: Name,
     node: Name,
+    audit: Option<Audit>,
     /// The node that runs now, or why none does.
     current: Watched<Result<Arc<Probes>, NotReady>>,
 }
@@ -43,11 +45,18 @@ struct Probes {
 
 impl Monitoring {
     /// Opens the port for a node that is about to start.
-    pub async fn start(env: &Env, address: SocketAddr, cluster: &Name, node: &TopologyNode) -> Result<Monitoring> {
+    pub async fn start(
+        env: &Env,
+        address: SocketAddr,
+        cluster: &Name,
+        node: &TopologyNode,
+        audit: Option<Audit>,
+    ) -> Result<Monitoring> {
         let reports = Arc::new(Reports {
             cluster: cluster.clone(),
             datacenter: node.datacenter.clone(),
             node: node.name.clone(),
+            audit,
             current: Watched::new(Err(NotReady::Starting)),
         });
         let server = scrape::start(env, address, reports.clone()).await;
@@ -89,6 +98,9 @@ impl Source for Reports {
                 Err(why) => Err(why.to_string()),
             };
             metrics::of_nodes(&mut exposition, &[NodeStatus { node, datacenter, status }]);
+            if let Some(audit) = &self.audit {
+                metrics::of_audit(&mut exposition, audit.lost_lines());
+            }
             exposition.to_string()
         };
         text.boxed()

@@ -10,6 +10,7 @@ use crate::local::template::{self, FIRST_DATACENTER};
 use crate::local::{DATA, Local, node_directory};
 use crate::node::FromBackup;
 use anyhow::{Context, Result, bail, ensure};
+use beam_control::telemetry::audit::Audit;
 use beam_wire::Name;
 use beam_wire::topology::{Node, Topology};
 use std::fs;
@@ -59,14 +60,14 @@ impl Folder {
     }
 
     /// Starts the node. A single node moves to another port if its own is in use.
-    pub async fn start(&self, backup: Option<FromBackup>) -> Result<Local> {
+    pub async fn start(&self, backup: Option<FromBackup>, audit: Option<Audit>) -> Result<Local> {
         let name = self.file.display().to_string();
         let moved = self.text_with_free_port()?;
         let topology = match &moved {
             Some(text) => Topology::parse(text, &name)?,
             None => self.topology.clone(),
         };
-        let started = Local::start_one(topology, &self.data, self.node.name.clone(), backup).await;
+        let started = Local::start_one(topology, &self.data, self.node.name.clone(), backup, audit).await;
         let hint = format!("Stop what uses the port, or change the address of {} in {name}", self.node.name);
         let cluster = started.map_err(|error| with_port_hint(error, hint))?;
         // Only now is it certain that the port was not in use by `beam node` with this very data.
