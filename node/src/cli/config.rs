@@ -166,7 +166,7 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
         }
     };
     eprintln!("{key} is {value} from version {version} on");
-    report.document(json!({ "key": key.to_string(), "value": value, "at": version.to_string() }));
+    report.document(json!({ "key": key.to_string(), "value": value, "committed": version.to_string() }));
 
     if matches!(key, Key::Inference | Key::OntologyGraphs) {
         let settings = client.settings(Position::Latest).await?;

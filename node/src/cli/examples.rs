@@ -106,9 +106,10 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("cert ca", "beam cert ca --cluster beam"),
     ("cert node", "beam cert node\nbeam cert node view-va-3 --datacenter va --roles view"),
     ("cert client", "beam cert client --role writer alice"),
+    ("cert request", "beam cert request --role writer alice"),
     ("cert renew", "beam cert renew\nbeam cert renew alice"),
     ("cert revoke", "beam cert revoke alice"),
-    ("cert show", "beam cert show --dir certs"),
+    ("cert show", "beam cert show --certs certs"),
     (
         "topology init",
         "beam topology init 192.0.2.1 192.0.2.2 192.0.2.3\n\

@@ -43,7 +43,7 @@ pub fn run(args: Args) -> Result<()> {
         }
         if inserts + deletes == 0 {
             args.report.line("the patch has no changes");
-            args.report.document(json!({ "at": null, "inserts": 0, "deletes": 0 }));
+            args.report.document(json!({ "committed": null, "inserts": 0, "deletes": 0 }));
             return Ok(());
         }
 
@@ -53,7 +53,7 @@ pub fn run(args: Args) -> Result<()> {
             count(inserts, "insert"),
             count(deletes, "delete")
         ));
-        args.report.document(json!({ "at": version.to_string(), "inserts": inserts, "deletes": deletes }));
+        args.report.document(json!({ "committed": version.to_string(), "inserts": inserts, "deletes": deletes }));
         Ok(())
     }))
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::fmt::Display;
 
 /// The option `--output`.
-#[derive(clap::Args, Clone, Copy)]
+#[derive(clap::Args, Clone, Copy, Debug)]
 pub struct Report {
     /// Output format
     #[arg(long, value_enum, default_value_t = Output::Table)]

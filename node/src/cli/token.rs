@@ -4,6 +4,7 @@ mod graphs;
 mod holder;
 
 use super::http::{DEFAULT_TOKENS, LimitArgs};
+use super::report::Report;
 use super::{Output, duration};
 use anyhow::{Context, Result, bail, ensure};
 use beam_gateway::tokens;
@@ -38,6 +39,8 @@ enum Command {
     Revoke {
         /// The name of the token
         name: Name,
+        #[command(flatten)]
+        report: Report,
     },
 }
 
@@ -58,6 +61,8 @@ struct Create {
     /// It may use SERVICE and LOAD, with the URLs that topology.toml allows
     #[arg(long)]
     federate: bool,
+    #[command(flatten)]
+    report: Report,
     #[command(flatten, next_help_heading = "Instead of a secret")]
     holder: holder::Holder,
     #[command(flatten, next_help_heading = "Limits (by default those of the gateway)")]
@@ -88,13 +93,24 @@ pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
     match command {
         Command::Create(args) => create(&file, *args),
         Command::List { output } => list(&tokens::read(&file)?, output),
-        Command::Revoke { name } => revoke(&file, &name),
+        Command::Revoke { name, report } => revoke(&file, &name, report),
     }
 }
 
 fn create(file: &Path, args: Create) -> Result<()> {
-    let Create { name, role, mut read, write, federate, holder, limits, timeout_ms, transfer_timeout_ms, database } =
-        args;
+    let Create {
+        name,
+        role,
+        mut read,
+        write,
+        federate,
+        report,
+        holder,
+        limits,
+        timeout_ms,
+        transfer_timeout_ms,
+        database,
+    } = args;
     let only_reads = role == Role::Reader && write.is_empty() && !federate;
     ensure!(only_reads || !holder.anonymous, "anonymous callers only read: leave out --role, --write and --federate");
     let monitor = role == Role::Monitor;
@@ -128,14 +144,17 @@ fn create(file: &Path, args: Create) -> Result<()> {
     if admits_all_users {
         eprintln!("Every account of that provider gets these rights. --claim chooses some of them.");
     }
-    if let Some(secret) = secret {
+    if let Some(secret) = &secret {
         eprintln!("Its secret is shown only now:");
-        println!("{secret}");
+        if !report.is_json() {
+            println!("{secret}");
+        }
     }
+    report.document(serde_json::json!({ "name": name, "secret": secret }));
     Ok(())
 }
 
-fn revoke(file: &Path, name: &Name) -> Result<()> {
+fn revoke(file: &Path, name: &Name, report: Report) -> Result<()> {
     let mut was_anonymous = false;
     tokens::change(file, |tokens| {
         let missing = || format!("{} has no token {name}: see `beam token list`", file.display());
@@ -145,6 +164,7 @@ fn revoke(file: &Path, name: &Name) -> Result<()> {
         anyhow::Ok(())
     })?;
     eprintln!("The token {name} is revoked. Copy {} to gateways on other machines.", file.display());
+    report.document(serde_json::json!({ "revoked": name }));
     if was_anonymous {
         eprintln!(
             "Without an anonymous token, a gateway that is started with --public lets everybody read all graphs."

@@ -7,11 +7,12 @@ mod init;
 use super::Output;
 use super::connect::topology_at;
 use super::plural::count;
+use super::report::Report;
 use crate::discovery::zone;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::topology::Topology;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Write, change or check topology.toml, or print its DNS records.
@@ -88,6 +89,14 @@ pub fn run(args: Args) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+fn report_written(report: Report, file: &Path, topology: &Topology) {
+    report.line(format_args!("wrote {}: {}", file.display(), summary(topology)));
+    report.document(serde_json::json!({
+        "file": file.display().to_string(), "cluster": topology.cluster, "datacenters": topology.datacenters,
+        "nodes": Vec::from_iter(topology.nodes.iter().map(|node| &node.name)),
+    }));
 }
 
 fn summary(topology: &Topology) -> String {

@@ -10,7 +10,9 @@ mod iris;
 mod mistakes;
 mod parquet;
 mod queries;
+mod remote;
 mod renewal;
+mod reports;
 mod serve;
 mod shapes;
 

@@ -1,17 +1,19 @@
 //! `beam load --url`: reads the files as every load does, and sends their facts to a gateway as one transaction.
 
+use super::summary::{Summary, name_in_history, name_skipped};
 use super::{Args, HOW_TO_SKIP, INTERRUPTED, download, files, iri_options, name_others, options, progress_bar};
 use crate::cli::Exit;
 use crate::cli::iri::{GraphUse, iri_of};
+use crate::cli::logging::note;
 use crate::cli::plural::count;
-use crate::cli::remote::{Destination, Gateway, Target, Upload};
+use crate::cli::remote::{Destination, Gateway, Sent, SentFile, Target, Upload};
 use crate::cli::signals::stop_signal;
 use crate::load::replace::{ReplaceError, add, replace};
 use crate::load::skipped::Skipped;
 use anyhow::{Context, Result, bail};
 use beam_client::{DEFAULT_GRAPH, Term, Version};
 use beam_rdf::prefixes::Prefixes;
-use beam_rdf::read::{Options, Progress, ReadError};
+use beam_rdf::read::{Options, ReadError, is_stdin};
 use reqwest::{Method, StatusCode};
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};
@@ -55,14 +57,21 @@ async fn load(args: &Args, mut options: Options, gateway: &Gateway, key: &str) -
     // Reading a file or a pipe may block, and Ctrl-C must still be noticed.
     let runtime = Handle::current();
     let sent = gateway.env().blocking(move || runtime.block_on(transfer.run())).await;
-    if let Some((skipped, path)) = skipped.finish().context("the list of what was skipped is incomplete")? {
-        eprintln!("skipped {}, listed in {}", count(skipped, "invalid part"), path.display());
-    }
+    name_skipped(&skipped)?;
 
-    let (facts, version) = sent?;
+    let (Sent { files, load }, version) = sent?;
+    files.iter().for_each(|file| super::found::warn(&file.name, &file.progress));
+    let files = Vec::from_iter(files.into_iter().map(|file| (file.name, file.facts)));
+    for (name, facts) in &files {
+        note(format_args!("{name}: {}", count(*facts, "fact")));
+    }
+    let summary = Summary { files, version: Some(version) };
     let done = if args.replace { "replaced the graph by" } else { "loaded" };
-    eprintln!("{done} {} at version {version}", count(facts, "fact"));
-    Ok(())
+    eprintln!("{done} {} at version {version}", count(summary.facts(), "fact"));
+    if let Some(load) = load {
+        eprintln!("to undo this load, revert it on the web page, or with a certificate: beam revert {load}");
+    }
+    summary.print(args.report, load, &skipped)
 }
 
 /// Adds the graph and the base, which may have prefixes of the database.
@@ -99,14 +108,18 @@ struct Transfer {
 }
 
 impl Transfer {
-    /// Returns the number of facts, and the version that has them.
-    async fn run(self) -> Result<(u64, Version)> {
-        let opened = RefCell::new(Vec::<(String, Progress)>::new());
+    /// Returns the files, and the version that has their facts.
+    async fn run(self) -> Result<(Sent, Version)> {
+        let sent = RefCell::new(Sent::default());
         let bar = progress_bar(None, "sending");
         let files = self.files.iter().map(|path| {
             let file = self.options.open(path, Some(self.gateway.env().random_u64()))?;
             bar.set_message(file.file().to_owned());
-            opened.borrow_mut().push((file.file().to_owned(), file.progress()));
+            sent.borrow_mut().files.push(SentFile {
+                name: file.file().to_owned(),
+                progress: file.progress(),
+                facts: 0,
+            });
             Ok(file)
         });
         let mut unwritten = None;
@@ -117,9 +130,11 @@ impl Transfer {
             }),
             None => Err(error),
         };
-        let declared = || opened.borrow().iter().flat_map(|(_, file)| file.prefixes()).collect();
+        let name =
+            |path: &PathBuf| if is_stdin(path) { "stdin".into() } else { name_in_history(&path.to_string_lossy()) };
+        let names = Vec::from_iter(self.files.iter().map(name));
 
-        let upload = Upload::new(&self.gateway, &self.key, &self.destination, Box::new(declared))?;
+        let upload = Upload::new(&self.gateway, &self.key, &self.destination, &names, &sent)?;
         let loaded = match self.destination {
             Destination::Replace(_) => replace(upload, self.options.graph.clone(), files, skip).await,
             Destination::Dataset => add(upload, files, skip).await,
@@ -129,10 +144,7 @@ impl Transfer {
             return Err(why).context("the list of what was skipped cannot be written; nothing was changed");
         }
         match loaded {
-            Ok(loaded) => {
-                opened.borrow().iter().for_each(|(name, file)| super::found::warn(name, file));
-                Ok(loaded)
-            }
+            Ok((_, version)) => Ok((sent.take(), version)),
             Err(ReplaceError::Read(error)) if error.skipped.is_some() && self.skipped.is_none() => {
                 bail!("{error}; nothing was changed. {HOW_TO_SKIP}")
             }

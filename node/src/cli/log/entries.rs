@@ -112,7 +112,7 @@ pub async fn append(body: String, report: Report, connection: Connection) -> Res
     let (log, env) = connection.open_log().await?;
     for version in log.append(vec![body], env.now() + connection.limit()).await? {
         report.line(version);
-        report.document(json!({ "at": version.to_string() }));
+        report.document(json!({ "committed": version.to_string() }));
     }
     Ok(())
 }
@@ -125,6 +125,6 @@ pub async fn truncate(before: u64, report: Report, connection: Connection) -> Re
     report.line(format_args!(
         "truncated before entry {before} at version {version}; each log node deletes whole segments, so some older entries may remain"
     ));
-    report.document(json!({ "truncated_before": before, "at": version.to_string() }));
+    report.document(json!({ "truncated_before": before, "committed": version.to_string() }));
     Ok(())
 }

@@ -49,11 +49,11 @@ pub async fn run(args: Args) -> Result<()> {
     );
     let nodes = Vec::from_iter(nodes);
     if args.plan {
-        args.report.document(json!({ "nodes": nodes, "in_force": found.in_force, "at": null }));
+        args.report.document(json!({ "nodes": nodes, "in_force": found.in_force, "committed": null }));
         return Ok(());
     }
     let at = upgrade(&log, args.format, env.now() + args.connection.limit()).await?;
     args.report.line(format_args!("format {} is in force after version {at}", args.format));
-    args.report.document(json!({ "nodes": nodes, "in_force": args.format, "at": at.to_string() }));
+    args.report.document(json!({ "nodes": nodes, "in_force": args.format, "committed": at.to_string() }));
     Ok(())
 }

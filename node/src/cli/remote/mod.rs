@@ -15,7 +15,7 @@ pub use gateway::{Gateway, Request, json, version_of};
 pub use hint::where_facts_are;
 pub use plan::plan;
 pub use results::read;
-pub use upload::{Destination, Upload};
+pub use upload::{Destination, Sent, SentFile, Upload};
 
 use super::Exit;
 use super::logging::note;

@@ -6,15 +6,16 @@
 use super::{Failure, Gateway, json, version_of};
 use crate::load::replace::Bulk;
 use anyhow::{Context, Result, anyhow};
-use beam_client::{Term, Version};
+use beam_client::{LoadId, Term, Version};
 use beam_rdf::convert::to_quad;
-use beam_rdf::read::Quad;
+use beam_rdf::read::{Progress, Quad};
 use beam_wire::settings::check_prefix;
 use futures::future::LocalBoxFuture;
 use futures::{FutureExt, stream};
 use reqwest::header::CONTENT_TYPE;
 use reqwest::{Body, Method, Response, StatusCode};
 use serde::Deserialize;
+use std::cell::RefCell;
 use std::io::{self, Write};
 use std::time::Duration;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
@@ -26,8 +27,25 @@ const CHUNKS_WAITING_MAX: usize = 2;
 /// The fastest level of zstd, which makes N-Quads about ten times smaller.
 const COMPRESSION_LEVEL: i32 = 1;
 
-/// The names and namespaces that the files of an upload have declared. It is called after the last fact.
-pub type Declared<'a> = Box<dyn FnOnce() -> Vec<(String, String)> + 'a>;
+/// The names of the files travel in the URL, and proxies limit that to 8 KiB. The history lacks the names beyond this length.
+const URL_BYTES_MAX: usize = 4 << 10;
+
+/// What an upload and the reader of its files know of one another.
+#[derive(Default)]
+pub struct Sent {
+    /// The reader adds each file when it opens it.
+    pub files: Vec<SentFile>,
+    /// The name of the load in the history, once it is committed.
+    pub load: Option<LoadId>,
+}
+
+/// A file whose facts are being sent.
+pub struct SentFile {
+    pub name: String,
+    pub progress: Progress,
+    /// The upload counts them.
+    pub facts: u64,
+}
 
 /// A request to `/store` that has not been sent completely.
 pub struct Upload<'a> {
@@ -39,7 +57,7 @@ pub struct Upload<'a> {
     /// It writes to the bytes that have not been sent yet.
     encoder: zstd::Encoder<'static, Vec<u8>>,
     facts: u64,
-    declared: Option<Declared<'a>>,
+    sent: &'a RefCell<Sent>,
     /// None ends the body.
     chunks: Sender<Option<Vec<u8>>>,
     response: LocalBoxFuture<'a, Result<Response, Failure>>,
@@ -58,20 +76,33 @@ pub enum Destination {
 #[derive(Deserialize)]
 struct Committed {
     version: Option<String>,
+    load: Option<String>,
 }
 
 impl<'a> Upload<'a> {
-    /// Sends nothing yet. `key` is the idempotency key.
-    pub fn new(gateway: &'a Gateway, key: &'a str, to: &Destination, declared: Declared<'a>) -> Result<Upload<'a>> {
+    /// Sends nothing yet. `key` is the idempotency key, and `names` are those of the files, for the history.
+    pub fn new(
+        gateway: &'a Gateway,
+        key: &'a str,
+        to: &Destination,
+        names: &[String],
+        sent: &'a RefCell<Sent>,
+    ) -> Result<Upload<'a>> {
         let (method, parameter) = match to {
             Destination::Dataset => (Method::POST, ("dataset", "")),
             Destination::Replace(None) => (Method::PUT, ("default", "")),
             Destination::Replace(Some(iri)) => (Method::PUT, ("graph", iri.as_str())),
         };
+        let mut url = gateway.url("store", &[parameter]);
+        for name in names {
+            if url.as_str().len() < URL_BYTES_MAX {
+                url.query_pairs_mut().append_pair("file", name);
+            }
+        }
         let boundary = gateway.new_key();
         let (chunks, receiver) = channel(CHUNKS_WAITING_MAX);
         let request = gateway
-            .request(method, gateway.url("store", &[parameter]))
+            .request(method, url)
             .header(CONTENT_TYPE, format!("multipart/form-data; boundary={boundary}"))
             .header("idempotency-key", key)
             .header("prefer", "return=representation")
@@ -79,8 +110,7 @@ impl<'a> Upload<'a> {
         let head = head_of_file(&boundary, "facts", "application/n-quads");
         let encoder = zstd::Encoder::new(head.into_bytes(), COMPRESSION_LEVEL)?;
         let response = gateway.send(request).boxed_local();
-        let declared = Some(declared);
-        Ok(Upload { gateway, key, boundary, text: Vec::new(), encoder, facts: 0, declared, chunks, response })
+        Ok(Upload { gateway, key, boundary, text: Vec::new(), encoder, facts: 0, sent, chunks, response })
     }
 
     fn compress(&mut self) -> io::Result<()> {
@@ -120,7 +150,7 @@ impl<'a> Upload<'a> {
     async fn find_out(&self, failure: Failure) -> Result<String> {
         let url = self.gateway.outcome_url(self.key);
         if let Ok(response) = self.gateway.read(self.gateway.request(Method::GET, url.clone())).await
-            && let Ok(Committed { version: Some(version) }) = json(self.gateway, response).await
+            && let Ok(Committed { version: Some(version), .. }) = json(self.gateway, response).await
         {
             return Ok(version);
         }
@@ -139,6 +169,9 @@ impl Bulk for Upload<'_> {
     async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<()> {
         writeln!(self.text, "{} .", to_quad(&Quad { fact, graph })?)?;
         self.facts += 1;
+        if let Some(file) = self.sent.borrow_mut().files.last_mut() {
+            file.facts += 1;
+        }
         if self.text.len() < CHUNK_BYTES {
             return Ok(());
         }
@@ -152,7 +185,7 @@ impl Bulk for Upload<'_> {
         self.encoder.do_finish()?;
         let mut rest = std::mem::take(self.encoder.get_mut());
         write!(rest, "\r\n{}", head_of_file(&self.boundary, "prefixes", "text/turtle"))?;
-        for (name, namespace) in self.declared.take().map(|declared| declared()).unwrap_or_default() {
+        for (name, namespace) in self.sent.borrow().files.iter().flat_map(|file| file.progress.prefixes()) {
             if check_prefix(&name, &namespace).is_ok() {
                 writeln!(rest, "@prefix {name}: <{namespace}> .")?;
             }
@@ -162,8 +195,9 @@ impl Bulk for Upload<'_> {
 
         let version = match self.end().await {
             Ok(response) => {
-                let version = response.headers().get("beam-version").and_then(|value| value.to_str().ok());
-                version.with_context(|| self.gateway.not_a_gateway())?.to_owned()
+                let Committed { version, load } = json(self.gateway, response).await?;
+                self.sent.borrow_mut().load = load.and_then(|load| load.parse().ok());
+                version.with_context(|| self.gateway.not_a_gateway())?
             }
             Err(failure) if failure.is_outcome_unknown => self.find_out(failure).await?,
             Err(failure) => return Err(unchanged(failure)),

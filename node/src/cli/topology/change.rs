@@ -1,8 +1,9 @@
 //! `beam topology add` and `remove`: change the datacenters of a topology file. Running nodes follow their copies of it.
 
 use super::init::machine;
-use super::summary;
+use super::report_written;
 use crate::cli::connect::topology_at;
+use crate::cli::report::Report;
 use crate::local::edit;
 use crate::local::template::{self, Kind, Machine};
 use anyhow::{Context, Result, ensure};
@@ -30,6 +31,8 @@ pub struct Add {
     /// The topology file
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     topology: PathBuf,
+    #[command(flatten)]
+    report: Report,
 }
 
 #[derive(Debug, clap::Args)]
@@ -43,6 +46,8 @@ pub struct Remove {
     /// The topology file
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     topology: PathBuf,
+    #[command(flatten)]
+    report: Report,
 }
 
 pub fn add(args: &Add) -> Result<()> {
@@ -58,7 +63,7 @@ pub fn add(args: &Add) -> Result<()> {
         Add { read_region: true, .. } => Kind::ReadRegion,
         _ => Kind::Full,
     };
-    rewrite(&args.topology, |text| edit::with_machine(text, &before, &args.machine, kind))?;
+    rewrite(&args.topology, args.report, |text| edit::with_machine(text, &before, &args.machine, kind))?;
     eprintln!(
         "Next, make the certificates of its nodes, and copy the file to all machines. See docs/operate/datacenters.md"
     );
@@ -67,13 +72,13 @@ pub fn add(args: &Add) -> Result<()> {
 
 pub fn remove(args: &Remove) -> Result<()> {
     let before = topology_at(&args.topology)?;
-    rewrite(&args.topology, |text| edit::without_datacenter(text, &before, &args.datacenter))?;
+    rewrite(&args.topology, args.report, |text| edit::without_datacenter(text, &before, &args.datacenter))?;
     eprintln!("Next, copy the file to all machines. Its log nodes stay members until `beam log remove`");
     Ok(())
 }
 
 /// Replaces the text of a file, and keeps a copy of it as it was.
-fn rewrite(file: &Path, change: impl FnOnce(&str) -> Result<String>) -> Result<()> {
+fn rewrite(file: &Path, report: Report, change: impl FnOnce(&str) -> Result<String>) -> Result<()> {
     let name = file.display();
     let text = read_text(file).with_context(|| format!("cannot read {name}"))?;
     let changed = change(&text).with_context(|| format!("{name} was not changed"))?;
@@ -83,7 +88,7 @@ fn rewrite(file: &Path, change: impl FnOnce(&str) -> Result<String>) -> Result<(
     for warning in topology.warnings() {
         eprintln!("warning: {warning}");
     }
-    println!("wrote {name}: {}", summary(&topology));
+    report_written(report, file, &topology);
     Ok(())
 }
 

@@ -1,7 +1,8 @@
 //! `beam topology init`: writes the topology of a new cluster, or lets that of a single node grow.
 
-use super::summary;
+use super::{report_written, summary};
 use crate::cli::connect::topology_at;
+use crate::cli::report::Report;
 use crate::local::template::{self, FIRST_DATACENTER, FIRST_PORT, Machine};
 use anyhow::{Context, Result, ensure};
 use beam_wire::Name;
@@ -24,6 +25,8 @@ pub struct Args {
     /// The topology file
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     topology: PathBuf,
+    #[command(flatten)]
+    report: Report,
 }
 
 pub fn run(args: &Args) -> Result<()> {
@@ -47,7 +50,7 @@ pub fn run(args: &Args) -> Result<()> {
     if (1..3).contains(&args.machines.len()) {
         eprintln!("warning: with fewer than three machines, the cluster does not survive the loss of one");
     }
-    println!("wrote {}: {}", file.display(), summary(&topology));
+    report_written(args.report, file, &topology);
     eprintln!("{next}");
     Ok(())
 }
