@@ -1,5 +1,7 @@
 //! Tests of certificates, with TLS handshakes in memory and configurable clocks.
 
+mod renewal;
+
 use super::*;
 use crate::authority::{leaf_params, new_key, uri};
 use crate::files::{CA_KEY, CA_PEM};
