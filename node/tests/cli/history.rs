@@ -95,7 +95,7 @@ fn a_load_is_one_row_and_is_undone_as_one() {
     let history = json("history");
     let summary = |row: &Value| json!([row["load"]["files"], row["load"]["transactions"], row["inserted"]]);
     let rows = Value::from_iter(history["rows"].as_array().unwrap().iter().map(summary));
-    let expected = json!([[["a.nt", "b"], 23, 45], [["stdin"], 1, 1], [null, null, 1], summary(&served[0])]);
+    let expected = json!([[["a.nt", "b"], 24, 45], [["stdin"], 1, 1], [null, null, 1], summary(&served[0])]);
     assert_eq!((rows, &history["rows"][0]["load"]["id"]), (expected, &json!(id)));
     assert!(history["transactions"].as_array().unwrap().len() > 25);
     let mut page = json("history -n 1");
@@ -128,6 +128,15 @@ fn a_load_is_one_row_and_is_undone_as_one() {
     write("rules.n3", b"<urn:a> <urn:p> 6 .\n{ <urn:a> <urn:p> 7 } => { <urn:a> <urn:p> 8 } .");
     fails(&run("load rules.n3"), 1, &["rules.n3:2:1", "rules of N3"]);
     assert_eq!(values(), "1 1 2 4 5");
+
+    // The receipts of a load that is too large to count.
+    for part in 1..=2 {
+        let receipt = format!("<urn:beam:loads> <urn:beam:receipt:0> 'load-1-0000000a {part} 600000 large.nt'");
+        let update = format!("INSERT DATA {{ <urn:large> <urn:q> {part} GRAPH <urn:beam:config> {{ {receipt} }} }}");
+        succeeds(&home.run(&["update", &update]));
+    }
+    assert!(succeeds(&run("history -n 1")).contains("≤ 1,200,000"));
+    assert_eq!(summary(&json("history --default-graph")["rows"][0]), json!([["large.nt"], 2, 2]));
 }
 
 fn zipped(members: &[(&str, &str)]) -> Vec<u8> {

@@ -18,6 +18,11 @@ pub(crate) fn read_tiny(
     options.read(Input::Stream(Box::new(input)), file, Origin::Stream, Labels::new(load.into()))
 }
 
+fn read_with(options: &Options, input: impl Read + Send + 'static, format: Format) -> Result<Quads, ReadError> {
+    let options = Options { format: Some(format), ..options.clone() };
+    options.read(Input::Stream(Box::new(input)), "data", Origin::Stream, Labels::new(1.into()))
+}
+
 pub(crate) fn tiny(size: Size) -> usize {
     Sizes::tiny().get(size)
 }
@@ -160,8 +165,7 @@ fn other_encodings_must_be_named() {
         let error = quads(*bytes, format).unwrap_err();
         assert!(error.message.contains("--encoding windows-1252"), "{error}");
         let options = Options { encoding: Encoding::from_name("windows-1252"), ..Options::default() };
-        let mut quads =
-            options.read(io::Cursor::new(bytes), "data", format, Origin::Stream, Labels::new(1.into())).unwrap();
+        let mut quads = read_with(&options, io::Cursor::new(bytes), format).unwrap();
         assert_eq!(quads.next().unwrap().unwrap().fact[2], Term::string("café"));
     }
 }

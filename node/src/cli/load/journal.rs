@@ -112,6 +112,9 @@ impl Journal {
             self.check(noted);
             self.save();
         }
+        // Also without a record on disk, the next file must not be searched for the place of this one.
+        self.restart_file();
+        self.record.files = files.len();
     }
 
     /// The next file has changed, and is loaded from its beginning.

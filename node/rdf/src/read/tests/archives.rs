@@ -89,6 +89,11 @@ fn errors_name_the_member_and_the_line() {
         archive[entry + at] ^= bits;
         archive
     };
+    assert_eq!(
+        facts("all.zip", &changed(10, 1)).unwrap().len(),
+        1,
+        "a short stream of Deflate is one of Deflate64, too"
+    );
     for (archive, says) in [
         (one[..one.len() - 30].to_vec(), "all.zip: the zip archive is damaged or incomplete"),
         (changed(16, 1), "all.zip/a.nt: the zip archive is damaged: the size or the checksum"),

@@ -6,7 +6,7 @@ use super::*;
 fn read_all(text: &str) -> (usize, Vec<String>, Vec<String>) {
     let options = Options { base: Some("http://base/".into()), ..Options::default() };
     let input = io::Cursor::new(text.to_owned());
-    let quads = options.read(input, "data", Format::JsonLd, Origin::Stream, Labels::new(1.into())).unwrap();
+    let quads = read_with(&options, input, Format::JsonLd).unwrap();
     let progress = quads.progress();
     let (facts, errors): (Vec<_>, Vec<_>) = quads.partition(Result::is_ok);
     let errors =

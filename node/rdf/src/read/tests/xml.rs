@@ -58,7 +58,7 @@ fn valid_files_are_read_as_by_the_library() {
     let found = |text: &str| {
         let options = Options { base: Some("http://base/".into()), sizes: Sizes::tiny(), ..Options::default() };
         let input = io::Cursor::new(text.to_owned());
-        let quads = options.read(input, "data", Format::RdfXml, Origin::Stream, Labels::new(1.into())).unwrap();
+        let quads = read_with(&options, input, Format::RdfXml).unwrap();
         let fact = |quad: Quad| without_labels(&convert::to_quad(&quad).unwrap().to_string());
         let mut facts: Vec<String> = quads.map(|quad| fact(quad.unwrap_or_else(|error| panic!("{error}")))).collect();
         facts.sort_unstable();
@@ -87,8 +87,7 @@ fn an_invalid_property_costs_only_itself() {
     );
     let (mut values, mut errors) = (Vec::new(), Vec::new());
     let options = Options { base: Some("http://base/".into()), sizes: Sizes::tiny(), ..Options::default() };
-    let quads =
-        options.read(io::Cursor::new(text), "data", Format::RdfXml, Origin::Stream, Labels::new(1.into())).unwrap();
+    let quads = read_with(&options, io::Cursor::new(text), Format::RdfXml).unwrap();
     for quad in quads {
         match quad {
             Ok(Quad { fact: [_, Term::Iri(predicate), Term::LangLiteral { lexical, .. }], .. }) => {
