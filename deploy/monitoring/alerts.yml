@@ -167,6 +167,12 @@ groups:
         annotations:
           summary: "{{ $labels.node }} has {{ $value | humanize1024 }}B free. Enlarge its disk, or see `beam log info`."
 
+      - alert: BeamAuditLinesLost
+        expr: increase(beam_audit_lost_lines_total[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Requests are missing from the audit file of {{ $labels.instance }}. Check its disk and its log.
+
       - alert: BeamCertificateExpires
         expr: |
           max by (cluster, datacenter, node) (beam_node_certificate_expiry_time_seconds) - time() < 14 * 86400

@@ -19,10 +19,10 @@ if command -v npm >/dev/null; then
     if printf '%s\n' v22.19 "$(node --version)" | sort -CV; then comunica=5; else comunica=4; fi
     # The date pins the versions of all packages.
     npm install --prefix . --before 2026-12-22 --no-audit --no-fund --ignore-scripts \
-        @comunica/query-sparql@$comunica @zazuko/yasgui@4 >&2
+        @comunica/query-sparql@$comunica @zazuko/yasgui@4 oidc-provider@9 >&2
     printf 'export BEAM_NODE_MODULES=%q\n' "$PWD/node_modules"
 else
-    echo "Comunica and YASGUI are not installed: they need npm" >&2
+    echo "Comunica, YASGUI and oidc-provider are not installed: they need npm" >&2
 fi
 
 # Debian has the classes of Jena's commands, but no scripts that start them.

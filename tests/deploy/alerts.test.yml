@@ -225,6 +225,18 @@ tests:
           - exp_labels: { severity: warning, cluster: c, node: b }
             exp_annotations: { summary: "b has 2GiB free. Enlarge its disk, or see `beam log info`." }
 
+  - name: the disk of an audit file is full for a minute
+    interval: 1m
+    input_series:
+      - { series: 'beam_audit_lost_lines_total{cluster="c",instance="g1"}', values: 0x4 7x30 }
+    alert_rule_test:
+      - alertname: BeamAuditLinesLost
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, instance: g1 }
+            exp_annotations: { summary: "Requests are missing from the audit file of g1. Check its disk and its log." }
+      - { alertname: BeamAuditLinesLost, eval_time: 25m }
+
   - name: a certificate has 13 days left, and is renewed
     interval: 1m
     input_series:

@@ -67,6 +67,12 @@ fn jena() {
 }
 
 #[test]
+fn identity_provider() {
+    let origin = format!("http://{}", free_address().unwrap());
+    run("sign-on", Command::new(source("tests/clients/sign-on.sh")).envs([("BEAM", BEAM), ("BEAM_ORIGIN", &origin)]));
+}
+
+#[test]
 fn prometheus() {
     script("tests/deploy/monitoring.sh");
 }
