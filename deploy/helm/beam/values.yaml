@@ -36,6 +36,8 @@ certificates:
   # An issuer of cert-manager, which replaces that Secret: {name: beam, kind: Issuer}.
   issuerRef: {}
   duration: 2160h
+  # If the issuer signs only URIs of your own domain, identities are spiffe://DOMAIN/beam/CLUSTER/….
+  trustDomain: ""
 
 log:
   # Unless settings.log.hold_gib is set, the log waits for lagging nodes until it fills three quarters of this.

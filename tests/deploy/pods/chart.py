@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 
 import containers
+import issuer
 from control_plane import ControlPlane
 from kubelet import Kubelet
 from story import (
@@ -209,9 +210,12 @@ def lose_a_datacenter(kubelet: Kubelet, gateways: list[Gateways], written: int) 
     expect("refused" not in kubectl("get", "statefulsets", "--output", "json"), "a refused upgrade has changed the nodes")
     expect(kubelet.running("va-") == before, "a refused upgrade has restarted pods")
 
-    chapter("Its volumes have stayed, and it returns")
+    chapter("Its volumes have stayed, and it returns with Secrets like those of cert-manager")
     expect("data-ie-log-0" in kubectl("get", "persistentvolumeclaims"), "the claim of ie-log-0 is gone")
-    run(*helm("install", "ie"))
+    kubectl("delete", "secret", "ie-certs")
+    issuer.define_certificates(kubelet.api, NAMESPACE)
+    run(*helm("install", "ie", "--set", "certificates.issuerRef.name=beam,certificates.trustDomain=example.org"))
+    issuer.issue_certificates(kubelet.api, NAMESPACE)
     await_health(kubelet)
     found = eventually(lambda: gateways[2].count("?client <urn:wrote> ?number"))
     expect(found == written + 1, f"datacenter ie has {found} of {written + 1} writes")

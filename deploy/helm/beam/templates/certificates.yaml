@@ -2,7 +2,7 @@
 {{- $certificates := .Values.certificates }}
 {{- if $certificates.issuerRef }}
 {{- $root := print "spiffe://" .Values.cluster }}
-{{- with .Values.settings.trust_domain }}
+{{- with $certificates.trustDomain }}
   {{- $root = printf "spiffe://%s/beam/%s" . $.Values.cluster }}
 {{- end }}
 {{- $identities := list }}
