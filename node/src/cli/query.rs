@@ -141,13 +141,12 @@ async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<(
     let url = gateway.url_to_read("sparql", args.visible, &[("at", &args.at)]);
     let response = gateway.read(gateway.query_for_result(url, written.complete())).await?;
     let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
-    let version = header("beam-version").unwrap_or(&args.at).to_owned();
-    if let Some(time) = header("beam-time") {
+    if let Some((version, time)) = header("beam-version").zip(header("beam-time")) {
         eprintln!("reading version {version}, the newest at {time}");
     }
     let found = remote::read(gateway, response, async |rows| print(rows, args.format, written.prefixes()).await);
     if found.await? == Found::Nothing {
-        hint::through_gateway(gateway, &written, args.visible, &version).await;
+        hint::through_gateway(gateway, &written, args.visible, &args.at).await;
     }
     Ok(())
 }

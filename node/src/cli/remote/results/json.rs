@@ -13,8 +13,9 @@ use std::io::Read;
 /// Passes on the shape and the rows of a document. Fails unless the document is complete.
 pub fn read(text: impl Read, send: &mut dyn FnMut(Part) -> Result<()>) -> Result<()> {
     let mut document = serde_json::Deserializer::from_reader(text);
-    Reader { variables: Vec::new(), send }.deserialize(&mut document)?;
-    Ok(document.end()?)
+    let read = Reader { variables: Vec::new(), send }.deserialize(&mut document).and_then(|()| document.end());
+    // The place in the document says nothing about a connection that has broken off.
+    read.map_err(|error| if error.is_io() { std::io::Error::from(error).into() } else { error.into() })
 }
 
 /// Visits the document, the object `results` in it, and the array `bindings` in that.
