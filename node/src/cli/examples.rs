@@ -107,7 +107,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("cert node", "beam cert node\nbeam cert node view-va-3 --datacenter va --roles view"),
     ("cert client", "beam cert client --role writer alice"),
     ("cert request", "beam cert request --role writer alice"),
-    ("cert renew", "beam cert renew\nbeam cert renew alice"),
+    ("cert renew", "beam cert renew --publish\nbeam cert renew alice"),
     ("cert revoke", "beam cert revoke alice"),
     ("cert show", "beam cert show --certs certs"),
     (
