@@ -72,7 +72,9 @@ export function hierarchyBy(predicate) {
 /** The predicates and the classes that put a resource into a hierarchy. */
 const SIGNS = {
   classes: [`${RDFS}subClassOf`, `${RDFS}Class`, `${OWL}Class`],
-  concepts: "broader narrower inScheme topConceptOf hasTopConcept Concept ConceptScheme".split(" ").map((name) => SKOS + name),
+  concepts: "broader narrower inScheme topConceptOf hasTopConcept Concept ConceptScheme"
+    .split(" ")
+    .map((name) => SKOS + name),
 };
 
 /** The name of the hierarchy in which a resource with these facts is, if there is one. */
@@ -84,7 +86,9 @@ export function hierarchyWith({ outgoing, incoming }) {
 
 /** @type {(hierarchy: Hierarchy, signal: AbortSignal) => Promise<boolean>} Quick, also for a large one. */
 export async function hasLinks({ up, schemes }, signal) {
-  return (await select(`SELECT * { ?node ${[up, schemes].filter(Boolean).join("|")} [] } LIMIT 1`, { signal })).length > 0;
+  return (
+    (await select(`SELECT * { ?node ${[up, schemes].filter(Boolean).join("|")} [] } LIMIT 1`, { signal })).length > 0
+  );
 }
 
 /** @type {(hierarchy: Hierarchy, signal: AbortSignal) => Promise<Level>} Those without a parent. */
@@ -126,10 +130,12 @@ export async function wayTo({ up, schemes }, iri, signal) {
   const way = [{ iri }];
   const firstNew = async (path) => {
     const pattern = `${iriRef(way[0].iri)} ${path} ?parent FILTER isIRI(?parent)`;
-    const rows = await select(`SELECT DISTINCT ?parent { ${pattern} } ORDER BY ?parent LIMIT ${PARENTS_MAX}`, { signal });
+    const rows = await select(`SELECT DISTINCT ?parent { ${pattern} } ORDER BY ?parent LIMIT ${PARENTS_MAX}`, {
+      signal,
+    });
     return rows.map(({ parent }) => parent.value).find((parent) => way.every((member) => member.iri !== parent));
   };
-  for (let parent; way.length < ANCESTORS_MAX && (parent = await firstNew(up)); ) way.unshift({ iri: parent });
+  for (let parent; way.length < ANCESTORS_MAX && (parent = await firstNew(up));) way.unshift({ iri: parent });
   const scheme = schemes && (await firstNew(schemes));
   return scheme ? [{ iri: scheme, isScheme: true }, ...way] : way;
 }
@@ -143,7 +149,11 @@ async function level(pattern, signal) {
     signal.throwIfAborted();
   }
   const { compare } = collator();
-  const members = found.map(({ node, isScheme }) => ({ iri: node.value, isScheme: !!isScheme, name: displayName(node) }));
+  const members = found.map(({ node, isScheme }) => ({
+    iri: node.value,
+    isScheme: !!isScheme,
+    name: displayName(node),
+  }));
   members.sort((a, b) => b.isScheme - a.isScheme || compare(a.name, b.name) || compare(a.iri, b.iri));
   return { members, query, hasMore: rows.length > MEMBERS_MAX };
 }

@@ -97,7 +97,11 @@ function usesOf(resource, signal) {
   if (isBlank(resource)) return [];
   const iri = resource.value;
   const name = iriRef(iri);
-  const asTree = html("a", { href: treeLink({ by: iri }), title: "Each subject is below its objects" }, "Show as a tree");
+  const asTree = html(
+    "a",
+    { href: treeLink({ by: iri }), title: "Each subject is below its objects" },
+    "Show as a tree",
+  );
   const graphActions = [
     html("a", { href: historyLink({ graph: iri }) }, "History of the graph"),
     html("button", { class: "small", onclick: () => downloadGraph(iri) }, "Download"),

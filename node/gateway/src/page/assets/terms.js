@@ -127,8 +127,7 @@ function literalView(term, prefixes) {
   const more = value.length > CHARACTERS_MAX && html("button", { class: "small", onclick: showAll }, "Show all");
   let tag = null;
   if (term["xml:lang"]) tag = `@${[term["xml:lang"], term["its:dir"]].filter(Boolean).join("--")}`;
-  else if (datatype && datatype !== `${XSD}string` && !isNumeric(term))
-    tag = splitIri(datatype, prefixes).name;
+  else if (datatype && datatype !== `${XSD}string` && !isNumeric(term)) tag = splitIri(datatype, prefixes).name;
   return html("span", {}, text, more, tag && html("small", { class: "tag", title: datatype }, tag));
 }
 

@@ -83,7 +83,7 @@ export class Tree {
 
   /** Keeps a way into the tree by Tab, and the focus, when a row goes away. */
   handOver(row, next) {
-    if (row.contains(document.activeElement)) next.focus({ preventScroll: true });
+    if (row.contains(document.activeElement)) next?.focus({ preventScroll: true });
     else if (row.matches("[tabindex='0'], :has([tabindex='0'])")) this.#makeTabStop(next);
   }
 
@@ -224,7 +224,7 @@ class Children {
   /** @type {Promise<void> | undefined} */
   #loading;
   /** The row after the branches, which tells of the rest, of a failure, or that there is nothing. */
-  #end = remarkRow("Loading…");
+  #end = noRow();
 
   constructor(tree, list, way, read, none) {
     this.#tree = tree;
@@ -236,6 +236,7 @@ class Children {
   }
 
   load() {
+    if (!this.#loading) this.#setEnd(remarkRow("Loading…"));
     this.#loading ??= this.#attempt(async () => {
       const level = await this.#read();
       this.#level = { ...level, members: level.members.filter(({ iri }) => isIri(iri)) };
@@ -299,15 +300,19 @@ class Children {
       const openQuery = () => (location.hash = queryLink(query, "recent", true, false));
       return this.#tree.actionRow(`These are ${number(MEMBERS_MAX)} of more. Open all as a query`, openQuery);
     }
-    return assign(remarkRow(this.#none), { hidden: this.branches.length > 0 });
+    return this.branches.length > 0 ? noRow() : remarkRow(this.#none);
   }
 
-  #setEnd(row, next = row) {
+  #setEnd(row, focused) {
     this.#end.after(row);
-    this.#tree.handOver(this.#end, next);
+    this.#tree.handOver(this.#end, focused ?? row.closest("[role=treeitem]"));
     this.#end.remove();
     this.#end = row;
   }
+}
+
+function noRow() {
+  return html("li", { role: "none", hidden: true });
 }
 
 function remarkRow(text) {
