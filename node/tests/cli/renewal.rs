@@ -1,5 +1,8 @@
 //! The certificates of commands and of the authority reach their end.
 
+mod authorities;
+mod publish;
+
 use crate::BEAM;
 use crate::serve::serve;
 use beam_certs::{Authority, Credentials, days};
@@ -9,12 +12,38 @@ use beam_testbed::output::{fails, succeeds};
 use beam_testbed::{Home, Process, name};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimDns;
-use beam_wire::{ClientRole, Identity};
+use beam_wire::{ClientRole, Identity, Role};
 use std::sync::Arc;
 use std::time::Duration;
 
 fn env() -> Env {
     Env::real(Arc::new(SimDns::default()))
+}
+
+/// A directory with a topology of these nodes, in one datacenter and without DNS.
+fn home_with(nodes: &[(&str, &[Role])]) -> Home {
+    let mut topology = "cluster = \"beam\"\n[verdicts]\nslots_log2 = 14\n[[datacenter]]\nname = \"va\"\n".to_owned();
+    for (node, roles) in nodes {
+        let roles: Vec<&str> = roles.iter().map(|role| role.as_str()).collect();
+        let address = free_address().unwrap();
+        topology +=
+            &format!("[[node]]\nname = {node:?}\ndatacenter = \"va\"\nroles = {roles:?}\naddress = \"{address}\"\n");
+    }
+    let home = Home::empty(BEAM).unwrap();
+    std::fs::write(home.path().join("topology.toml"), topology).unwrap();
+    home
+}
+
+/// Starts a node, whose data directory has its name.
+fn node(home: &Home, name: &str, options: &[&str]) -> Process {
+    let mut process = Process::spawn(home.command(&["node", "--name", name, "--data", name]).args(options)).unwrap();
+    process.wait_until("it listens", |output| output.contains("listens on")).unwrap();
+    process
+}
+
+fn metrics(address: &str) -> String {
+    let response = plain_http().no_proxy().build().unwrap().get(format!("http://{address}/metrics")).send();
+    response.unwrap().text().unwrap()
 }
 
 #[test]
@@ -36,8 +65,7 @@ fn a_writer_says_that_its_certificate_has_expired_and_goes_on_with_a_new_one() {
     home.run_until_success(&["update", "--archived", "INSERT DATA { <urn:a> <urn:p> 1 }"]).unwrap();
 
     let expiry = Credentials::load(&certs, "backup").unwrap().not_after().as_secs();
-    let response = plain_http().no_proxy().build().unwrap().get(format!("http://{http}/metrics")).send();
-    let metrics = response.unwrap().text().unwrap();
+    let metrics = metrics(&http);
     assert!(metrics.contains(&format!("client=\"backup\"}} {expiry}\n")), "{metrics}");
 }
 

@@ -1,11 +1,12 @@
 //! Certificates expire and are revoked while a cluster runs.
 
 use anyhow::{Context, ensure};
-use beam_certs::{Revocations, Revoked, days};
+use beam_certs::{Credentials, Revocations, Revoked, days};
 use beam_control::expiry::survey;
 use beam_node::demo::checks;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
+use beam_wire::message::node::NodeRenewals;
 use beam_wire::{ClientRole, Name, Position, Role};
 use std::time::Duration;
 
@@ -68,6 +69,62 @@ fn nodes_with_old_certificates_are_found() {
             names.ready(&env, PATIENCE).await?;
             let found = survey(&env, &peers, &names).await;
             ensure!(found.len() == 3 && found.iter().all(|node| node.days == 0), "{found:?}");
+            Ok(())
+        })
+    });
+}
+
+/// An hour takes 36 seconds. One node gets the renewals of all, and a client reads and writes until the first certificates have expired.
+#[test]
+fn renewals_that_one_node_gets_reach_all_without_a_failed_call() {
+    with_large_stack(|| {
+        SimWorld::run_with_clock(24, 100, |world| async move {
+            let (directory, issued) = (tempfile::tempdir()?, tempfile::tempdir()?);
+            let mut cluster = SimCluster::prepare(world, 0.0, |topology| {
+                topology.verdicts.slots_log2 = 14;
+                let home = topology.datacenters[0].clone();
+                topology.nodes.retain(|node| node.has_role(Role::Log) || node.datacenter == home);
+                topology.nodes.retain(|node| !node.name.as_str().ends_with('b'));
+            })?;
+            cluster.certs = Some(directory.path().to_owned());
+            cluster.lifetime = Duration::from_secs(3600);
+            let topology = cluster.topology.clone();
+            for node in &topology.nodes {
+                cluster.start_node(&node.name).await?;
+            }
+            let env = cluster.env();
+            let first_end = env.unix_time() + cluster.lifetime;
+            cluster.lifetime = days(1);
+            let home = topology.datacenters[0].clone();
+            let client = cluster.client(&home, std::slice::from_ref(&home), ClientRole::Writer).await?;
+            checks::until_serving(&env, &[(home.clone(), client.clone())].into(), PATIENCE).await?;
+            let load_until = async |end: Duration| {
+                while env.unix_time() < end {
+                    client.update("INSERT DATA { <urn:a> <urn:is> 1 }").await?;
+                    let answer = client.query_all("SELECT ?v { <urn:a> <urn:is> ?v }", Position::Latest).await?;
+                    ensure!(answer.rows.len() == 1);
+                    env.sleep(Duration::from_millis(250)).await;
+                }
+                Ok(())
+            };
+            load_until(first_end - Duration::from_secs(40 * 60)).await?;
+
+            let mut certificates = Vec::new();
+            for name in topology.nodes.iter().map(|node| node.name.as_str()) {
+                Credentials::load(&directory.path().join(name), name)?.save(issued.path())?;
+                cluster.authority().renew(&env, &issued.path().join(format!("{name}.pem")))?;
+                certificates.push(Credentials::load(issued.path(), name)?.certificate().to_vec());
+            }
+            let (peers, names, _) = cluster.nodes(&home)?;
+            names.ready(&env, PATIENCE).await?;
+            let one = peers.peer(&names.nodes_everywhere(Role::View)[0].target(), beam_wire::quic::Lane::Calls).await?;
+            ensure!(one.ask(&NodeRenewals { certificates }, env.now() + PATIENCE).await?.refused.is_empty());
+            load_until(first_end + Duration::from_secs(10 * 60)).await?;
+
+            for node in names.all_nodes() {
+                let peer = peers.peer(&node.target(), beam_wire::quic::Lane::Calls).await?;
+                ensure!(peer.info().not_after > first_end, "{} has its first certificate", node.node);
+            }
             Ok(())
         })
     });
