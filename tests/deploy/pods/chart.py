@@ -62,6 +62,7 @@ def story(beam: Path) -> None:
 
     check_backup(kubelet)
     lose_a_datacenter(kubelet, gateways, written)
+    restore(kubelet, written + 1)
     expect(not kubelet.faults, "\n".join(kubelet.faults))
     print("The chart works, and no write has failed.")
 
@@ -219,6 +220,30 @@ def lose_a_datacenter(kubelet: Kubelet, gateways: list[Gateways], written: int) 
     await_health(kubelet)
     found = eventually(lambda: gateways[2].count("?client <urn:wrote> ?number"))
     expect(found == written + 1, f"datacenter ie has {found} of {written + 1} writes")
+
+
+def restore(kubelet: Kubelet, written: int) -> None:
+    chapter("All volumes are lost. A cluster with a witness, two partitions and HTTPS restores the backup")
+    admin(kubelet, "update", "--archived", "INSERT DATA { <urn:last> <urn:wrote> 1 }")
+    run("helm", "uninstall", *DATACENTERS, "--namespace", NAMESPACE)
+    eventually(lambda: expect(not kubelet.running(""), "some pods still run"))
+    kubectl("delete", "secret", "va-certs", "or-certs")
+    for directory in [*Path("volumes/claims").glob("data-*"), Path("certs")]:
+        shutil.rmtree(directory)
+
+    run(
+        *["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
+        *["-subj", "/CN=beam", "-addext", "subjectAltName=DNS:beam.test", "-keyout", "https.key", "-out", "https.pem"],
+    )
+    kubectl("create", "secret", "tls", "https", "--cert", "https.pem", "--key", "https.key")
+    changes = "backup.restore=true,datacenters[2].kind=witness,views.partitions=2,gateway.tlsSecret=https"
+    for dc in DATACENTERS:
+        run(*helm("install", dc, "--set", changes))
+    follow("3. Make certificates")
+    await_health(kubelet)
+    eventually(partial(kubelet.endpoint, "va-gateway"))
+    answer = admin(kubelet, "query", "--output", "csv", "SELECT (COUNT(*) AS ?n) { ?client <urn:wrote> ?number }")
+    expect(answer.split()[1] == str(written + 1), f"the restored cluster has {answer.split()[1]} of {written + 1} writes")
 
 
 if __name__ == "__main__":

@@ -53,7 +53,7 @@ class Writes:
     def __init__(self, datacenters: list[Gateways]) -> None:
         self.acknowledged = {gateways.name: 0 for gateways in datacenters}
         self.failures: list[str] = []
-        self.slowest_seconds = 0.0
+        self.slowest = (0.0, "")
         self.is_finished = threading.Event()
         self.clients = [threading.Thread(target=self.write, args=[gateways], daemon=True) for gateways in datacenters]
         for client in self.clients:
@@ -65,7 +65,7 @@ class Writes:
             try:
                 began = time.monotonic()
                 gateways.sparql("update", f"INSERT DATA {{ <urn:{name}> <urn:wrote> {number} }}")
-                self.slowest_seconds = max(self.slowest_seconds, time.monotonic() - began)
+                self.slowest = max(self.slowest, (time.monotonic() - began, f"in {name} at {time.strftime('%H:%M:%S')}"))
                 self.acknowledged[name] += 1
                 found = gateways.count(f"<urn:{name}> <urn:wrote> ?number")
                 expect(found >= self.acknowledged[name], f"{name} reads {found} of {self.acknowledged[name]} writes")
@@ -80,7 +80,8 @@ class Writes:
         for client in self.clients:
             client.join()
         total = sum(self.acknowledged.values())
-        print(f"{total} writes, {len(self.failures)} failed requests; the slowest write took {self.slowest_seconds:.1f} s")
+        seconds, place = self.slowest
+        print(f"{total} writes, {len(self.failures)} failed requests; the slowest write took {seconds:.1f} s, {place}")
         expect(not self.failures, "\n".join(self.failures[:20]))
         expect(all(self.acknowledged.values()), f"a client has written nothing: {self.acknowledged}")
         return total
