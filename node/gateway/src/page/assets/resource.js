@@ -93,7 +93,7 @@ function sectionsOf(resource, around) {
 }
 
 /** As a predicate, and as the name of a graph. */
-function usesOf(resource, signal) {
+async function usesOf(resource, signal) {
   if (isBlank(resource)) return [];
   const iri = resource.value;
   const name = iriRef(iri);
