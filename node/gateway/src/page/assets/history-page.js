@@ -63,7 +63,8 @@ function append(items) {
 function replace(items) {
   const element = byId("transactions");
   const hadFocus = element.contains(document.activeElement);
-  const opened = new Set([...element.querySelectorAll(":scope > li > details[open]")].map(({ dataset }) => dataset.version));
+  const open = element.querySelectorAll(":scope > li > details[open]");
+  const opened = new Set([...open].map(({ dataset }) => dataset.version));
   fill(element, items);
   for (const details of element.querySelectorAll("details")) details.open = opened.has(details.dataset.version);
   if (hadFocus) element.querySelector("summary")?.focus();
@@ -79,7 +80,8 @@ function drawEnd(nextPage, filter, left) {
 function listedText(listed, hasMore) {
   const loads = byId("transactions").querySelectorAll(":scope > li > .load").length;
   const others = listed - loads;
-  const size = [others > 0 && count(others, "transaction"), loads > 0 && count(loads, "load")].filter(Boolean).join(" and ");
+  const sizes = [others > 0 && count(others, "transaction"), loads > 0 && count(loads, "load")];
+  const size = sizes.filter(Boolean).join(" and ");
   return hasMore ? `The newest ${size}.` : `${size}. The history has no older ones.`;
 }
 

@@ -1,4 +1,4 @@
-// Reverts a transaction or a load: asks the gateway for the plan, lets the user decide, commits, and reports the outcome.
+// Reverts a transaction or a load: asks for the plan, lets the user decide, commits, and reports the outcome.
 
 import { dataChanged } from "./database.js";
 import { html } from "./dom.js";

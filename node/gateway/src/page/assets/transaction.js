@@ -63,7 +63,7 @@ function partsView(range, { version, load }, filter, left) {
       const items = answer.transactions.map((transaction) => transactionView(transaction, filter, left));
       list.append(...items);
       items[0]?.querySelector("summary").focus();
-      const note = `The transactions from ${load.first_version} to ${version} include those of other writers in that time.`;
+      const note = `These are all transactions from ${load.first_version} to ${version}, also those of other writers.`;
       fill(bar, html("span", { class: "muted" }, note), answer.more_until && button("Older", answer.more_until));
     } catch (error) {
       if (!left.aborted) fill(bar, problemView(error), button("Try again", until));
@@ -123,6 +123,7 @@ function revertView(span, left) {
   if (!mayRevert(span)) {
     return html("span", { class: "muted end" }, "To revert, filter by a graph that this token may write.");
   }
-  const button = { class: "end revert", "aria-label": `Revert ${span.load ?? span.until}`, onclick: () => offerRevert(span, left) };
+  const label = `Revert ${span.load ?? span.until}`;
+  const button = { class: "end revert", "aria-label": label, onclick: () => offerRevert(span, left) };
   return html("button", button, "Revert…");
 }
