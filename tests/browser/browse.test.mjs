@@ -54,6 +54,9 @@ suite("browsing", () => {
     await tab.evaluate((hash) => (location.hash = hash), browse(`${T}Wheel`));
     await tab.sees(".blank", /^carrdfs:subClassOfhasPart some \(Wheel or Track\)$/);
 
+    await tab.evaluate(() => (location.hash = "#/browse?blank=no%20label"));
+    await tab.sees("#resource .problem", /not a valid label/);
+
     await tab.click('nav a[href="#/query"]');
     await run(tab, `SELECT ?p ?o { GRAPH ?g { ?s <${T}geometry> ?o ; ?p ?o } }`);
     await tab.sees("#result td", /^geometry museum\.example\/…\/core\/$/);

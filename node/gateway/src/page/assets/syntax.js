@@ -23,9 +23,11 @@ export function stringLiteral(text) {
 
 /** @type {(labels: string[], variable: string) => string} A pattern that binds a variable to stored blank nodes. */
 export function blankNodes(labels, variable) {
-  const bind = (label) => `BIND (<urn:beam:function:blank-node>(${label}) AS ${variable})`;
-  // A variable that stayed unbound would match every fact.
-  return `VALUES ?label { ${labels.map(stringLiteral).join(" ")} } ${bind("?label")} FILTER BOUND(${variable})`;
+  // Another text would leave the variable unbound, and then it would match every fact.
+  const wrong = labels.find((label) => !/^\w([\w.-]*[\w-])?$/.test(label));
+  if (wrong !== undefined) throw new Problem({ title: "Not a blank node", detail: `${wrong} is not a valid label.` });
+  const values = `VALUES ?label { ${labels.map(stringLiteral).join(" ")} }`;
+  return `${values} BIND (<urn:beam:function:blank-node>(?label) AS ${variable})`;
 }
 
 /** The plain form of letters that Unicode does not decompose. */
