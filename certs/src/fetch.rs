@@ -75,13 +75,12 @@ impl Fetcher {
         is_newer.then_some(found)
     }
 
-    /// An idle client connects only when its certificate is due, and can still be used.
+    /// An idle client may have no connection. It opens one, unless its certificate has expired.
     async fn node(&self, own: &Certificate, turn: usize) -> Option<Peer> {
         if let Some(connected) = in_turn(self.peers.nodes(), turn) {
             return Some(connected);
         }
-        let now = self.env.unix_time();
-        if !own.validity().is_due(now) || own.not_after < now {
+        if own.not_after < self.env.unix_time() {
             return None;
         }
         let node = in_turn(self.directory.all_nodes(), turn)?;

@@ -29,7 +29,7 @@ fn renewals_reach_nodes_and_gateways_without_copying_files() {
     // The shorter the lifetime of the gateway's certificate is, the more often it asks.
     script(
         &home,
-        r#"$0 cert ca; $0 cert node; $0 cert client gateway --lifetime 4m; $0 cert client thief
+        r#"$0 cert ca; $0 cert node; $0 cert client gateway --lifetime 5m; $0 cert client thief
            cp -r certs second; rm second/one.key second/thief.key
            cp -r certs copied; rm copied/ca.key"#,
     );
