@@ -71,7 +71,7 @@ function iriDetails(iri, firstGraph, prefixes) {
     prefixedName(iri, prefixes) && html("code", {}, prefixedName(iri, prefixes)),
     /^https?:\/\//i.test(iri) ? html("a", outward, `${iri} ↗`) : html("span", {}, iri),
     html("button", { class: "small", onclick: () => copy(iri, "IRI") }, "Copy IRI"),
-    html("a", { href: historyLink(filter) }, "History"),
+    !info.anonymous && html("a", { href: historyLink(filter) }, "History"),
   ];
 }
 
