@@ -235,3 +235,22 @@ fn replace(directory: &Path, file: &Path, tokens: &[Token]) -> io::Result<()> {
     draft.persist(file)?;
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_sample_names_all_kinds_of_holders() {
+        let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compat/holders/tokens.json");
+        let [public, editors, monitor] = read(&sample).unwrap().try_into().unwrap();
+        assert_eq!(public.credential, Credential::Anonymous);
+        assert_eq!(Vec::from_iter(public.read.unwrap().named), ["urn:catalog"]);
+        assert_eq!(public.limits.timeout_ms, NonZero::new(10_000));
+
+        let claims = vec!["/groups=editors".parse().unwrap()];
+        let issuer = Issuer { url: "https://id.example.org".into(), audience: "beam".into(), claims, jwks: None };
+        assert_eq!((editors.credential, editors.role), (Credential::Issuer(issuer), ClientRole::Writer));
+        assert!(monitor.monitor);
+    }
+}
