@@ -190,11 +190,11 @@ function historyStory(name, body) {
 
 /** Filters by the graph of the test, and waits for that list. */
 async function filter(tab) {
-  await tab.sees("#history-status", /transaction/);
+  await tab.sees("#history-status", /transaction|\d load/);
   await tab.fill("#history-filter [name=graph]", graph);
   await tab.press("Enter");
   await tab.sees("#history-clear");
-  await tab.sees("#history-status", /transaction/);
+  await tab.sees("#history-status", /transaction|\d load/);
 }
 
 async function openRevert(tab, place) {
