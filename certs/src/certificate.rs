@@ -59,9 +59,11 @@ impl Certificate {
             GeneralName::URI(uri) => Some((*uri).to_owned()),
             _ => None,
         };
-        let uris = names.map(|san| san.value.general_names.iter().filter_map(uri).collect()).unwrap_or_default();
+        let uris: Vec<_> =
+            names.map(|san| san.value.general_names.iter().filter_map(uri).collect()).unwrap_or_default();
         let issuer_name = parsed.issuer().iter_common_name().find_map(|name| name.as_str().ok());
-        let is_of_beam = issuer_name.is_some_and(|name| name.starts_with(NAME_PREFIX));
+        // Any authority can have such a name, but Beam's own issues no trust domains.
+        let is_of_beam = issuer_name.is_some_and(|name| name.starts_with(NAME_PREFIX)) && trust_domain(&uris).is_none();
         let unix = |seconds: i64| Duration::from_secs(seconds.max(0) as u64);
         Ok(Certificate {
             uris,
@@ -104,9 +106,13 @@ impl Certificate {
 
     /// The trust domain of its identity; none if the URI begins with the cluster.
     pub(crate) fn trust_domain(&self) -> Option<&str> {
-        let (domain, path) = self.uris.first()?.strip_prefix("spiffe://")?.split_once('/')?;
-        path.starts_with("beam/").then_some(domain)
+        trust_domain(&self.uris)
     }
+}
+
+fn trust_domain(uris: &[String]) -> Option<&str> {
+    let (domain, path) = uris.first()?.strip_prefix("spiffe://")?.split_once('/')?;
+    path.starts_with("beam/").then_some(domain)
 }
 
 /// Splits concatenated certificates into the first one and the others. Bytes that are no certificate stay in one piece.

@@ -6,6 +6,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) const CA_PEM: &str = "ca.pem";
 pub(crate) const CA_KEY: &str = "ca.key";
@@ -63,7 +64,9 @@ pub(crate) fn write(path: &Path, text: &str, readers: Readers) -> Result<(), Cer
     let directory = path.parent().unwrap_or(Path::new("."));
     fs::create_dir_all(directory).map_err(failed)?;
     let mut draft = path.as_os_str().to_owned();
-    draft.push(".new");
+    // Several clients, in one process or in several, may store the same renewal at once.
+    static DRAFTS: AtomicU64 = AtomicU64::new(0);
+    draft.push(format!(".{}-{}.new", std::process::id(), DRAFTS.fetch_add(1, Ordering::Relaxed)));
     let draft = PathBuf::from(draft);
     let written = (|| {
         let mut file = create(&draft, readers)?;
@@ -72,7 +75,8 @@ pub(crate) fn write(path: &Path, text: &str, readers: Readers) -> Result<(), Cer
         fs::rename(&draft, path)?;
         File::open(directory)?.sync_all()
     })();
-    written.map_err(failed)
+    // The draft may not exist, and the first error says more.
+    written.inspect_err(|_| drop(fs::remove_file(&draft))).map_err(failed)
 }
 
 fn create(path: &Path, readers: Readers) -> io::Result<File> {

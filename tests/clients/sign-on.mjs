@@ -93,6 +93,8 @@ test("expired, unsigned and foreign tokens get 401", async () => {
     [forge({ exp: now - 120 }), /expired/],
     [forge({ exp: undefined }), /no expiry/],
     [forge({ nbf: now + 600 }), /not valid yet/],
+    [forge({ events: {} }), /no access token/],
+    [forge({ cnf: { jkt: "x" } }), /bound to a key/],
     [forge({ sub: undefined }), /no subject/],
     [forge({}, { alg: "none", signature: () => Buffer.alloc(0) }), /not signed/],
     [forge({}, { alg: "HS256", signature: (signed) => createHmac("sha256", pem).update(signed).digest() }), /not signed/],

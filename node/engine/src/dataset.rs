@@ -241,6 +241,14 @@ impl Query {
         let algebra::Query { form, dataset, pattern, .. } = &self.algebra;
         dataset.is_none() && (matches!(form, Form::Describe(_)) || reads_outside(Child::Pattern(pattern), |_| true))
     }
+
+    /// Whether it names the graph of the settings, which it cannot read in any other way.
+    pub fn names_settings(&self) -> bool {
+        let algebra::Query { dataset, pattern, .. } = &self.algebra;
+        let mut listed =
+            dataset.iter().flat_map(|dataset| dataset.default.iter().chain(dataset.named.iter().flatten()));
+        listed.any(|graph| graph.as_str() == SETTINGS_GRAPH) || has_graph(Child::Pattern(pattern), SETTINGS_GRAPH)
+    }
 }
 
 impl Update {
@@ -273,6 +281,19 @@ pub fn follows_inference(modify: &Modify) -> bool {
 
 fn is_system(graph: &str) -> bool {
     graph == SETTINGS_GRAPH || graph == SHAPES_GRAPH
+}
+
+/// Whether it has GRAPH with this name.
+fn has_graph(node: Child<&Pattern, &Expression, &Variable>, iri: &str) -> bool {
+    let mut has = false;
+    let mut visit = |child| has = has || has_graph(child, iri);
+    match node {
+        Child::Pattern(Pattern::Graph(name, _)) if name.as_str() == iri => return true,
+        Child::Variable(_) => {}
+        Child::Pattern(pattern) => pattern.children(&mut visit),
+        Child::Expression(expression) => expression.children(&mut visit),
+    }
+    has
 }
 
 /// Whether it reads facts outside of GRAPH with some names.

@@ -2,10 +2,10 @@
 
 use super::access::{Caller, Holder};
 use super::body::{Request, Response, header};
-use super::parameters::Parameters;
 use super::problem::Problem;
 use beam_control::telemetry::audit::{Audit, Line};
 use beam_wire::Name;
+use hyper::StatusCode;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -30,6 +30,10 @@ impl Record {
         line.set("path", beginning(request.uri().path()));
         line.set("trace", format!("{trace:032x}"));
         line.set("outcome", CANCELLED);
+
+        let query = request.uri().query().unwrap_or_default();
+        let known = url::form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| PARAMETERS.contains(&&**name));
+        known.for_each(|(name, value)| line.set(&name, beginning(&value)));
         Record(Some(Arc::new(line)))
     }
 
@@ -50,13 +54,6 @@ impl Record {
         }
     }
 
-    pub fn parameters(&self, parameters: &Parameters) {
-        let Some(line) = &self.0 else { return };
-        for name in PARAMETERS {
-            line.set(name, parameters.all(name).next().map(beginning));
-        }
-    }
-
     /// `operation` is `query` or `update`.
     pub fn text(&self, operation: &str, text: &str) {
         let Some(line) = &self.0 else { return };
@@ -73,8 +70,11 @@ impl Record {
 
     pub fn failed(&self, problem: &Problem) {
         self.ended(problem.cause());
-        if let Some(line) = &self.0 {
-            line.set("status", problem.status.as_u16());
+        let Some(line) = &self.0 else { return };
+        line.set("status", problem.status.as_u16());
+        // The messages of other errors may quote data.
+        if matches!(problem.status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
+            line.set("detail", beginning(&problem.to_string()));
         }
     }
 

@@ -1,7 +1,8 @@
 //! Which connections are open, which of them are idle, and which one makes room for a new one.
 //!
 //! An idle connection costs its client nothing, so one client could take all places with them. When the server is full, it closes the
-//! connection that has been idle longest. Busy connections are bounded by the limits of their tokens.
+//! connection that has been idle longest. A request whose caller is not admitted yet costs as little, and does not protect its
+//! connection. The others are bounded by the limits of their tokens.
 
 use super::tokens::Credential;
 use beam_wire::env::Env;
@@ -69,7 +70,7 @@ impl Connections {
 
     fn evict_idlest(&self) {
         let open = lock(&self.open);
-        let idle = open.values().filter_map(|connection| Some((connection.idle_since()?, connection)));
+        let idle = open.values().filter_map(|connection| Some((connection.unprotected_since()?, connection)));
         if let Some((_, idlest)) = idle.min_by_key(|(since, _)| *since) {
             idlest.eviction.notify_one();
         }
@@ -108,7 +109,9 @@ pub struct Connection {
 #[derive(Clone, Copy)]
 struct Activity {
     running: u32,
-    /// When the connection was opened, or its last request ended.
+    /// Those of them whose caller is admitted.
+    admitted: u32,
+    /// When the connection was opened, or a request last began or ended.
     since: Instant,
     has_had_request: bool,
 }
@@ -116,9 +119,12 @@ struct Activity {
 /// Keeps a connection open while this exists. The work that it stands for must have a time limit.
 pub struct Busy(Arc<Connection>);
 
+/// Keeps a connection from making room for a new one while this exists.
+pub struct Protected(Arc<Connection>);
+
 impl Connection {
     fn new(env: &Env, from: IpAddr) -> Connection {
-        let activity = Mutex::new(Activity { running: 0, since: env.now(), has_had_request: false });
+        let activity = Mutex::new(Activity { running: 0, admitted: 0, since: env.now(), has_had_request: false });
         let (certificate, host) = (OnceLock::new(), OnceLock::new());
         Connection { from, certificate, host, env: env.clone(), activity, eviction: Notify::new() }
     }
@@ -127,7 +133,14 @@ impl Connection {
         let mut activity = lock(&self.activity);
         activity.running += 1;
         activity.has_had_request = true;
+        activity.since = self.env.now();
         Busy(self.clone())
+    }
+
+    /// For a request whose caller is admitted.
+    pub fn protect(self: &Arc<Self>) -> Protected {
+        lock(&self.activity).admitted += 1;
+        Protected(self.clone())
     }
 
     /// Waits until the server needs its place.
@@ -157,6 +170,19 @@ impl Connection {
         let activity = *lock(&self.activity);
         (activity.running == 0).then_some(activity.since)
     }
+
+    fn unprotected_since(&self) -> Option<Instant> {
+        let activity = *lock(&self.activity);
+        (activity.admitted == 0).then_some(activity.since)
+    }
+}
+
+impl Drop for Protected {
+    fn drop(&mut self) {
+        let mut activity = lock(&self.0.activity);
+        activity.admitted -= 1;
+        activity.since = self.0.env.now();
+    }
 }
 
 impl Drop for Busy {
@@ -175,6 +201,21 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 mod tests {
     use super::*;
     use beam_wire::env::sim::SimWorld;
+
+    #[test]
+    fn only_an_admitted_request_keeps_its_place() {
+        SimWorld::run(1, |world| async move {
+            let env = world.env("gateway");
+            let connections = Connections::new(&env);
+            let from = [127, 0, 0, 1].into();
+            let (served, waiting) = (connections.admit(from).await, connections.admit(from).await);
+            let _held = (served.connection.busy(), served.connection.protect(), waiting.connection.busy());
+
+            connections.evict_idlest();
+            assert!(env.timeout(LOOK_EVERY, waiting.connection.evicted()).await.is_ok());
+            assert!(env.timeout(LOOK_EVERY, served.connection.evicted()).await.is_err());
+        });
+    }
 
     #[test]
     fn a_connection_outlasts_its_requests_and_the_keep_alive_of_proxies() {

@@ -52,7 +52,8 @@ pub async fn respond(
 fn watched(exchange: &Exchange<'_>, mut chunks: Chunks, held: impl Send + 'static) -> Result<Chunks, Problem> {
     let (env, patience) = (exchange.env().clone(), exchange.timeout()?);
     let (errors, route, is_hasty) = (exchange.errors.clone(), exchange.route, exchange.is_hasty());
-    let (busy, record) = (exchange.connection.busy(), exchange.record.clone());
+    let busy = (exchange.connection.busy(), exchange.connection.protect());
+    let record = exchange.record.clone();
     // None is the end. A channel that closes without it has been given up.
     let (sender, receiver) = mpsc::channel::<Option<Bytes>>(1);
     let feeding = async move {

@@ -289,6 +289,7 @@ impl Gateway {
         let sender = Sender { headers: &head.headers, certificate: connection.certificate.get(), address };
         let challenge = Challenge::for_request(&head.headers);
         let caller = self.access.identify(&sender).await.map_err(|problem| problem.with_challenge(challenge))?;
+        let _protected = connection.protect();
         arrival.record.caller(&caller);
         let is_anonymous = caller.is_anonymous();
         let served = self.serve(arrival, caller, head, body, self.site.url.as_ref().unwrap_or(&own).as_str()).await;
@@ -306,7 +307,6 @@ impl Gateway {
         let Arrival { route, name, connection, record, .. } = *arrival;
         let mut parameters = Parameters::default();
         parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
-        record.parameters(&parameters);
         if caller.is_anonymous() && !route.is_public(head.uri.path()) {
             return Err(caller.only_reads());
         }

@@ -36,7 +36,7 @@ impl Caller {
         let graph = |iri: &str| Term::Iri(iri.to_owned());
         match right {
             Right::ReadAll => self.check_all("read", self.read.as_ref()),
-            Right::ReadPrefixes => self.may_read(Some(&graph(SETTINGS_GRAPH))),
+            Right::ReadPrefixes => self.check_graph("read", self.read.as_ref(), Some(&graph(SETTINGS_GRAPH))),
             Right::Write => {
                 self.check_role(ClientRole::Writer)?;
                 let is_empty = |graphs: &GraphSet| *graphs == GraphSet::default();
@@ -62,7 +62,19 @@ impl Caller {
         }
     }
 
+    /// The graph of the settings also has the receipts of recent writes, with the names of their files. So it is not among "all
+    /// graphs" for an anonymous caller.
+    pub fn check_settings(&self) -> Result<(), Problem> {
+        if self.is_anonymous() && self.read.is_none() {
+            return Err(Problem::denied(format!("{self} may not read the graph <{SETTINGS_GRAPH}>")));
+        }
+        Ok(())
+    }
+
     pub fn may_read(&self, graph: Option<&Term>) -> Result<(), Problem> {
+        if matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH) {
+            self.check_settings()?;
+        }
         self.check_graph("read", self.read.as_ref(), graph)
     }
 

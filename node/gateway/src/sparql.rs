@@ -13,7 +13,7 @@ use super::share::{Permit, Work};
 use super::version::Reading;
 use super::write::{Change, Write};
 use super::{description, results};
-use beam_client::{ClientError, Dataset, Effect, Scope, Statement, TEXT_BYTES_MAX, TextTooLong};
+use beam_client::{ClientError, Dataset, Effect, SETTINGS_GRAPH, Scope, Statement, TEXT_BYTES_MAX, TextTooLong};
 use beam_engine::{Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
 use beam_wire::env::Control;
 use beam_wire::{Code, Version};
@@ -63,7 +63,7 @@ pub async fn check(mut exchange: Exchange<'_>, body: Incoming) -> Result<Respons
     let _slot = exchange.caller.enter()?;
     let _long_text = read_body(&mut exchange, body).await?;
     let (request, text) = operation(&exchange)?.ok_or_else(no_operation)?;
-    parse(&exchange, request, text).await.map(|()| empty(StatusCode::NO_CONTENT))
+    parse(&exchange, request, text).await.map(|_| empty(StatusCode::NO_CONTENT))
 }
 
 /// Adds the body to the parameters. Returns the place of a long one, which must be held as long as its text.
@@ -171,7 +171,7 @@ fn no_operation() -> Problem {
 
 /// Answers with the result of a query.
 pub async fn query(exchange: &Exchange<'_>, text: &str, slot: Slot) -> Result<Response, Problem> {
-    let statement = statement(exchange, Request::Query, text)?;
+    let statement = query_statement(exchange, text).await?;
     let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text) && !beam_engine::calls_out(text);
     let asked = (text, &statement.scope.dataset, statement.options.union_default_graph, statement.options.infer);
     let mut reading = Reading::of(exchange, may_be_cached.then_some(asked)).await?;
@@ -231,6 +231,18 @@ fn request(statement: &Statement) -> u128 {
     ])
 }
 
+/// As [`statement`], for a query that is to run. Api nodes cannot hide only the graph of the settings, so that is done here.
+pub async fn query_statement(exchange: &Exchange<'_>, text: &str) -> Result<Statement, Problem> {
+    let statement = statement(exchange, Request::Query, text)?;
+    let Err(refusal) = exchange.caller.check_settings() else { return Ok(statement) };
+    let lists_it = |dataset: &Dataset| dataset.default.iter().chain(&dataset.named).any(|iri| iri == SETTINGS_GRAPH);
+    // However prefixes and bases divide an IRI, its scheme stands whole in the text, or has an escape.
+    let may_name_it = text.contains("urn:") || text.contains('\\');
+    let names_it = statement.scope.dataset.as_ref().is_some_and(lists_it)
+        || (may_name_it && Box::pin(parse(exchange, Request::Query, text)).await?.names_settings);
+    if names_it { Err(refusal) } else { Ok(statement) }
+}
+
 /// The text with the dataset that the parameters name, and with the caller's rights.
 pub fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<Statement, Problem> {
     let (default, named) = match request {
@@ -284,7 +296,13 @@ pub fn limits(exchange: &Exchange<'_>, control: Control) -> Limits {
     }
 }
 
-async fn parse(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<(), Problem> {
+/// What the gateway learns from a valid text.
+struct Parsed {
+    /// It is a query that names the graph of the settings.
+    names_settings: bool,
+}
+
+async fn parse(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<Parsed, Problem> {
     let _permit = exchange.permit(Work::Parse).await?;
     let sparql = text.to_owned();
     let base = exchange.url("sparql");
@@ -293,11 +311,11 @@ async fn parse(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<
     let limits = limits(exchange, control.clone());
     let parsing = Box::pin(async move {
         let text = Text { sparql: &sparql, base: Some(&base), dataset: None };
-        match request {
-            Request::Query => drop(text.query(&limits, &env).await?),
-            Request::Update => drop(text.update(&limits, &env).await?),
-        }
-        Ok::<_, QueryError>(())
+        let names_settings = match request {
+            Request::Query => text.query(&limits, &env).await?.names_settings(),
+            Request::Update => text.update(&limits, &env).await.map(|_| false)?,
+        };
+        Ok::<_, QueryError>(Parsed { names_settings })
     });
     Ok(control.supervise(exchange.env(), parsing).await?)
 }

@@ -48,8 +48,10 @@ fn each_request_is_one_line_however_it_ends() {
         file,
         &json!({ "user": "bob", "operation": "update", "status": 403, "outcome": "denied", "text": update }),
     );
-    beam.query("ASK {}").bearer_auth("wrong").expect(401);
-    recorded(file, &json!({ "user": null, "status": 401, "outcome": "unauthenticated" }));
+    beam.get("/store?graph=urn:g").bearer_auth("wrong").expect(401);
+    let refused =
+        recorded(file, &json!({ "user": null, "graph": "urn:g", "status": 401, "outcome": "unauthenticated" }));
+    assert!(refused["detail"].as_str().unwrap().contains("unknown or revoked"));
 
     results_are_recorded_at_their_end(&beam, file);
     home.run("query ASK{?a?b?c}").unwrap();

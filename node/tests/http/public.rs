@@ -20,6 +20,7 @@ fn everybody_reads_the_present_and_nothing_else() {
 
     assert_eq!(beam.query(EVERYTHING).rows(), "public secret");
     all_else_needs_a_token(&beam, past.header("beam-version"));
+    receipts_are_not_public(&open, &beam);
     let federated = format!("ASK {{ SERVICE <{}/sparql> {{ ?s ?p ?o }} }}", other.url);
     open.query(&federated).expect(200);
     beam.query(&federated).expect(401);
@@ -63,6 +64,34 @@ fn all_else_needs_a_token(beam: &Server, past: &str) {
         assert!(reply.header("www-authenticate").starts_with("Basic"));
     }
     assert_eq!(beam.query(EVERYTHING).rows(), "public secret");
+}
+
+fn receipts_are_not_public(open: &Server, beam: &Server) {
+    open.update("INSERT DATA {}").header("idempotency-key", "k").expect(204);
+    let naming = [
+        "ASK { GRAPH <urn:beam:config> { ?s ?p ?o } }",
+        "ASK FROM <urn:beam:config> { ?s ?p ?o }",
+        "ASK FROM NAMED <urn:beam:config> { GRAPH ?g { ?s ?p ?o } }",
+        "PREFIX c: <urn:be> ASK { FILTER EXISTS { { SELECT * { GRAPH c:am:config { ?s ?p ?o } } } } }",
+        r"ASK { GRAPH <\u0075rn:beam:config> { ?s ?p ?o } }",
+    ];
+    for text in naming {
+        assert!(open.query(text).expect(200).text().contains("true"), "{text}");
+        beam.query(text).refused(401, "urn:beam:config");
+    }
+    for path in ["/store?graph=urn:beam:config", "/sparql?query=ASK%7B%7D&named-graph-uri=urn:beam:config"] {
+        beam.get(path).refused(401, "urn:beam:config");
+    }
+    beam.post("/api/plan?analyze=true", "application/sparql-query", naming[0]).refused(401, "urn:beam:config");
+
+    assert_eq!(beam.query("PREFIX u: <ur> SELECT ?s { GRAPH u:n:beam:config { ?s ?p ?o } }").rows(), "");
+    let binding =
+        ["VALUES ?g { <urn:beam:config> }", "BIND(<urn:beam:config> AS ?g)", "FILTER(?g = <urn:beam:config>)"];
+    for binding in binding {
+        for pattern in ["GRAPH ?g { ?s ?p ?o }", "FILTER EXISTS { GRAPH ?g { ?s ?p ?o } }"] {
+            assert_eq!(beam.query(&format!("SELECT ?g {{ {binding} {pattern} }}")).rows(), "", "{binding} {pattern}");
+        }
+    }
 }
 
 fn any_page_reads_but_uses_no_token(beam: &Server, token: &str) {

@@ -88,10 +88,16 @@ impl<'t> Jwt<'t> {
         Ok(())
     }
 
-    /// Fails with the reason, unless a key could verify it.
-    pub fn check_header(&self) -> Result<(), &'static str> {
+    /// Fails with the reason, unless it is a bearer token that a key could verify.
+    pub fn check_kind(&self) -> Result<(), &'static str> {
         if self.header.crit.is_some() {
             return Err("the JWT has a critical extension (`crit`), and none is supported");
+        }
+        if self.claims.get("events").is_some() {
+            return Err("the JWT reports an event, such as a logout, and is no access token");
+        }
+        if self.claims.get("cnf").is_some() {
+            return Err("the JWT is bound to a key (`cnf`), and only bearer tokens are supported");
         }
         let unsupported = "the JWT is not signed with RSA, ECDSA or Ed25519";
         Algorithm::named(&self.header.alg).map(drop).ok_or(unsupported)
@@ -231,7 +237,7 @@ mod tests {
         for (header, seed, is_valid) in table {
             let text = token(&header, &json!({}), seed);
             let jwt = Jwt::parse(&text).unwrap();
-            assert_eq!(jwt.check_header().is_ok() && keys.verify(&jwt), is_valid, "{header}");
+            assert_eq!(jwt.check_kind().is_ok() && keys.verify(&jwt), is_valid, "{header}");
         }
     }
 

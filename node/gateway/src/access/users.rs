@@ -42,7 +42,7 @@ pub struct Users(InUse<u128, Usage>);
 impl Users {
     /// The caller who presents a JWT.
     pub async fn identify(&self, env: &Env, listed: &[Listed], jwt: &Jwt<'_>) -> Result<Caller, Problem> {
-        jwt.check_header().map_err(Problem::unauthenticated)?;
+        jwt.check_kind().map_err(Problem::unauthenticated)?;
         jwt.check_time(env.unix_time()).map_err(Problem::unauthenticated)?;
         let subject = jwt.text("sub").ok_or_else(|| Problem::unauthenticated("the JWT has no subject (`sub`)"))?;
         let Listed { issuer, rights, .. } = find(listed, jwt).await?;
@@ -68,12 +68,15 @@ async fn find<'l>(listed: &'l [Listed], jwt: &Jwt<'_>) -> Result<&'l Listed, Pro
         ));
     };
     if !nearest.provider.has_signed(jwt).await? {
-        return Err(Problem::unauthenticated("the JWT is not signed by a key of its issuer"));
+        return Err(Problem::unauthenticated(
+            "the JWT is not signed by a key of its issuer. If that key is new, retry in a minute",
+        ));
     }
     matching.ok_or_else(|| {
+        let whose = format!("the JWT of {:.200} at {}", jwt.text("sub").unwrap_or_default(), nearest.issuer.url);
         Problem::unauthenticated(match for_audience.count() {
-            0 => "the JWT is for another audience (`aud`)",
-            _ => "this account has no rights here, because no token matches the claims of its JWT. Ask an operator",
+            0 => format!("{whose} is for another audience (`aud`)"),
+            _ => format!("{whose} gives no rights here, because no token matches its claims. Ask an operator"),
         })
     })
 }

@@ -22,7 +22,7 @@ pub(super) async fn plan(mut exchange: Exchange<'_>, body: Incoming) -> Result<R
 
 async fn explain(exchange: &Exchange<'_>, text: &str) -> Result<Response, Problem> {
     let analyze = exchange.parameters.switch("analyze")?.unwrap_or(false);
-    let statement = sparql::statement(exchange, Request::Query, text)?;
+    let statement = sparql::query_statement(exchange, text).await?;
     let position = Reading::of(exchange, None::<()>).await?.position;
     let plan = match exchange.client()?.explain_statement(&statement, position, analyze).await {
         Ok(plan) => plan,
