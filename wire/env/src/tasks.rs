@@ -50,7 +50,8 @@ struct Shared {
 #[derive(Default)]
 struct State {
     next: u64,
-    running: BTreeMap<u64, AbortHandle>,
+    /// A task has no handle while it is being spawned.
+    running: BTreeMap<u64, Option<AbortHandle>>,
     children: Vec<Weak<Inner>>,
     /// No new tasks start.
     killed: bool,
@@ -129,11 +130,9 @@ impl Tasks {
 
     fn spawn_boxed<T: Send + 'static>(&self, task: BoxFuture<'static, T>) -> JoinHandle<T> {
         let env = Env { inner: self.env.upgrade().expect("the Env exists while its tasks are borrowed") };
-        let mut state = self.shared.state();
-        let id = state.next;
-        state.next += 1;
+        let id = self.shared.enter();
         let leave = Leave { shared: self.shared.clone(), id };
-        // The task cannot be removed before it is inserted, because the state is locked.
+        // A runtime that shuts down drops the task at once, which locks the state. So the state must not be locked here.
         let handle = spawn(async move {
             let _leave = leave;
             let mut task = pin!(env.scope(task));
@@ -146,7 +145,8 @@ impl Tasks {
             })
             .await
         });
-        state.running.insert(id, handle.abort_handle());
+        let mut state = self.shared.state();
+        state.running.entry(id).and_modify(|slot| *slot = Some(handle.abort_handle()));
         if state.killed {
             handle.abort();
         }
@@ -175,7 +175,7 @@ impl Tasks {
         let (running, children) = {
             let mut state = self.shared.state();
             state.killed = true;
-            (state.running.values().cloned().collect::<Vec<_>>(), std::mem::take(&mut state.children))
+            (state.running.values().flatten().cloned().collect::<Vec<_>>(), std::mem::take(&mut state.children))
         };
         for handle in running {
             handle.abort();
@@ -249,6 +249,15 @@ impl Drop for Task {
 impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("no panic while the state is locked")
+    }
+
+    /// Lists a task that is about to be spawned.
+    fn enter(&self) -> u64 {
+        let mut state = self.state();
+        let id = state.next;
+        state.next += 1;
+        state.running.insert(id, None);
+        id
     }
 
     async fn wait<T>(&self, look: impl Fn(&State) -> Option<T>) -> T {
@@ -403,6 +412,18 @@ mod tests {
     use crate::sim::SimWorld;
     use std::convert::Infallible;
     use std::time::Duration;
+
+    #[test]
+    fn a_task_that_begins_after_its_runtime_has_ended_is_dropped() {
+        let env = SimWorld::run(1, |world| async move { world.env("host") });
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let handle = runtime.handle().clone();
+        drop(runtime);
+
+        let _entered = handle.enter();
+        assert!(env.tasks().serve("late", async {}).is_finished());
+        assert_eq!(env.tasks().count(), 0);
+    }
 
     #[test]
     fn the_end_of_a_critical_task_is_reported() {
