@@ -163,8 +163,13 @@ fn take(spans: &mut Vec<Span>, mut points: u128, end: End, taken: &mut Vec<Span>
 
 /// The boundary of equal partitions that differs from a point only by rounding, or else the point.
 fn rounded(point: u128) -> u128 {
-    let nearest = |count: u32| (point * u128::from(count) + POINTS / 2) / POINTS * POINTS / u128::from(count);
-    (2..=CHECKSUM_PARTITIONS).map(nearest).find(|boundary| boundary.abs_diff(point) < ROUNDING_POINTS).unwrap_or(point)
+    let near_boundary = |count: u128| {
+        let multiple = (point * count + POINTS / 2) / POINTS * POINTS;
+        // The division is slow, and `added_with` rounds thousands of points.
+        (multiple.abs_diff(point * count) <= ROUNDING_POINTS * count).then(|| multiple / count)
+    };
+    let mut boundaries = (2..=u128::from(CHECKSUM_PARTITIONS)).filter_map(near_boundary);
+    boundaries.find(|boundary| boundary.abs_diff(point) < ROUNDING_POINTS).unwrap_or(point)
 }
 
 impl FromStr for Partitioning {
