@@ -25,7 +25,8 @@ if [ ! -e root.crt ]; then
         new_certs_dir=. rand_serial=yes default_md=sha256 policy=names copy_extensions=copy unique_subject=no \
         '[names]' commonName=supplied >ca.cnf
     openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-384 -subj /CN=root -days 90 -keyout root.key -out root.crt
-    openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=intermediate -days 90 -CA root.crt -CAkey root.key \
+    # Its name must not make it pass for Beam's own authority.
+    openssl req -x509 -nodes -newkey rsa:2048 -subj '/CN=beam authority 2' -days 90 -CA root.crt -CAkey root.key \
         -keyout intermediate.key -out intermediate.crt
     cp root.crt certs/ca.pem
 fi
@@ -101,7 +102,7 @@ fn certificates_of_another_authority_work_with_each_kind_of_key() {
     let rows = shown["certificates"].as_array().unwrap().iter().filter(|row| row["file"] == "one/tls.crt");
     let rows: Vec<String> = rows.map(|row| format!("{} {} {}", row["names"], row["issuer"], row["state"])).collect();
     let leaf = r#""spiffe://example.org/beam/beam/dc/va/node/one/role/log.view.api" "outside" "ok""#;
-    assert_eq!(rows, [leaf, r#""CN=intermediate" "outside" "ok""#]);
+    assert_eq!(rows, [leaf, r#""CN=beam authority 2" "outside" "ok""#]);
 
     server.stop().unwrap();
     run(&home, "request one | sign one -35 5");
