@@ -38,7 +38,8 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 pub struct Args {
     #[command(subcommand)]
     command: Option<Command>,
-    /// s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a directory, which is created if it does not exist
+    /// s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH or file:///PATH for a continuous backup.
+    /// A plain directory gets a single copy, which cannot be continued, drilled or pruned
     #[arg(required = true, value_name = "URL")]
     target: Option<PathBuf>,
     /// Keep running, and add each write within about a second

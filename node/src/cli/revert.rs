@@ -8,12 +8,17 @@ use super::plural::count;
 use super::sparql::known_prefixes;
 use super::{Output, runtime};
 use anyhow::{Result, anyhow};
-use beam_client::{Client, ClientError, LoadId, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, When};
+use beam_client::{
+    Client, ClientError, LoadId, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, Subset, When,
+};
 use beam_rdf::history as documents;
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::{CallError, Code};
 use indicatif::{HumanCount, ProgressBar};
 use std::io::Write;
+
+/// So many of the newest rows of the history are searched for other loads.
+const LATER_ROWS_MAX: u32 = 100;
 
 #[derive(clap::Args)]
 #[command(
@@ -55,6 +60,9 @@ pub fn run(args: Args) -> Result<()> {
         let load = args.transactions.and_then(Transactions::load);
         let mut report = Report { load, revert, not_undone: Some(Vec::new()), prefixes, output: args.output };
         let client = client.within(TIMEOUT);
+        if load.is_some() {
+            warn_of_other_loads(&client, &report).await?;
+        }
         if !args.yes {
             let plan = client.plan_revert_of(load, &report.revert).await.map_err(|error| match error {
                 ClientError::Violation(_) => anyhow!(error).context("the revert would be refused"),
@@ -108,6 +116,22 @@ async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<
         _ => OnConflict::Refuse,
     };
     Ok(Revert { after, until, subset, on_conflict })
+}
+
+/// A fact that two loads have belongs to the first, so reverting that one also takes it from the second.
+async fn warn_of_other_loads(client: &Client, report: &Report) -> Result<()> {
+    let (after, own) = (Some(report.revert.after), Vec::from_iter(report.load));
+    let later = client.history_rows(after, Position::Latest, &own, &Subset::default(), LATER_ROWS_MAX).await?;
+    let files =
+        Vec::from_iter(later.rows.iter().filter_map(|row| row.load.as_ref()?.files.first().map(String::as_str)));
+    if let Some(newest) = files.first() {
+        note(format_args!(
+            "warning: this load is followed by {}, the newest of {newest:?}. Facts that both have are deleted, too: \
+             load those files again afterwards",
+            count(files.len() as u64, "other load")
+        ));
+    }
+    Ok(())
 }
 
 /// Says what a revert would do, or has done.

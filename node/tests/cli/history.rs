@@ -111,7 +111,9 @@ fn a_load_is_one_row_and_is_undone_as_one() {
     assert_eq!(succeeds(&run(&format!("history {id}"))).lines().count(), 45);
 
     let undo = format!("{} --yes --client writer", revert.strip_prefix("beam ").unwrap());
-    assert!(succeeds(&run(&undo)).ends_with("0 facts inserted, 45 deleted\n"));
+    let undone = run(&undo);
+    assert!(succeeds(&undone).ends_with("0 facts inserted, 45 deleted\n"));
+    assert!(text(&undone).contains("followed by 1 other load"), "{undone:?}");
     assert_eq!(values(), "1 1 2 4 5", "what was there before, and what others have written, stays");
     assert!(succeeds(&run(&undo)).contains("nothing to undo"));
     fails(&run("revert load-5-00000000 --yes"), 1, &["no transaction of load-5-00000000"]);

@@ -19,7 +19,8 @@ pub enum ContinuousError {
     Cluster(#[from] CallError),
     /// The bucket has no backup.
     #[error(
-        "{url} has no continuous backup: check the URL. If its objects were deleted, see docs/recover/object-stores.md"
+        "{url} has no continuous backup: check the URL. `beam backup DIR` writes a single copy, and `beam backup file:///DIR` \
+         a continuous one. If its objects were deleted, see docs/recover/object-stores.md"
     )]
     Empty {
         /// Its URL.

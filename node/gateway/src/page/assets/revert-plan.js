@@ -28,6 +28,7 @@ export function planView({ whole, skipping }, filter) {
     scope,
     html("ul", { class: "sizes" }, size("To bring back", whole.inserted), size("To delete", whole.deleted)),
     html("p", { class: "muted" }, "The revert is a new transaction. It keeps later changes, and can be reverted, too."),
+    filter.load && html("p", { class: "muted" }, "If a later load has some of these facts, repeat it afterwards."),
     buttonsView("Cancel", html("button", { value: "refuse", class: "primary" }, "Revert")),
   ];
 }
