@@ -103,6 +103,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::query`].
+    #[doc(hidden)]
     pub async fn history_rows(
         &self,
         after: Option<Version>,
@@ -135,6 +136,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::difference`].
+    #[doc(hidden)]
     pub async fn difference_of(
         &self,
         load: Option<LoadId>,

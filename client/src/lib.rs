@@ -101,6 +101,7 @@ pub use elsewhere::FactsElsewhere;
 pub use error::{ClientError, ConfigError, ErrorKind};
 pub use history::Difference;
 pub use load::{FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress, batches};
+#[doc(hidden)]
 pub use named_load::NamedLoad;
 pub use not_undone::NotUndone;
 pub use running::NodeQueries;
@@ -123,6 +124,7 @@ pub use beam_wire::message::config::ConfigReport;
 pub use beam_wire::message::contain::{Incident, QueryText, Suspect};
 pub use beam_wire::message::health::ApiHealthReply;
 pub use beam_wire::message::history::{History, OnConflict, Past, Revert, Reverted, Subset, TransactionRecord};
+#[doc(hidden)]
 pub use beam_wire::message::loads::{HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord, LoadSpan};
 pub use beam_wire::message::log::Place;
 pub use beam_wire::message::options::RequestOptions;

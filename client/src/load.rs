@@ -177,6 +177,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::load`].
+    #[doc(hidden)]
     pub async fn load_file<E>(
         &self,
         load: &NamedLoad,

@@ -50,6 +50,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::version_of`].
+    #[doc(hidden)]
     pub async fn load_receipt(
         &self,
         load: &NamedLoad,
@@ -84,6 +85,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::write`]. The load is intact, and a gateway deletes the receipts within two days.
+    #[doc(hidden)]
     pub async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
         let receipts = std::mem::take(&mut *lock(&load.receipts));
         for some in receipts.chunks(DELETED_AT_ONCE) {
@@ -101,6 +103,7 @@ impl Client {
     /// # Errors
     /// [`beam_wire::Code::TooOld`] if it began before the history, and [`beam_wire::Code::Invalid`] if the history has none of its
     /// transactions; otherwise as [`Client::history`].
+    #[doc(hidden)]
     pub async fn find_load(&self, id: LoadId) -> Result<LoadSpan, ClientError> {
         self.ask_any(&ApiFindLoad { id }).await
     }

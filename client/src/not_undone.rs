@@ -38,6 +38,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::difference`].
+    #[doc(hidden)]
     pub async fn not_undone_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Vec<NotUndone>, ClientError> {
         if revert.subset.only_graph().is_some() {
             return Ok(Vec::new());

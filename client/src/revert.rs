@@ -32,6 +32,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::plan_revert`].
+    #[doc(hidden)]
     pub async fn plan_revert_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Reverted, ClientError> {
         self.for_one_call().send_revert(load, revert, None, drop).await
     }
@@ -66,6 +67,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::revert`].
+    #[doc(hidden)]
     pub async fn revert_of(
         &self,
         load: Option<LoadId>,

@@ -33,6 +33,7 @@ pub mod health;
 pub mod hello;
 pub mod history;
 pub mod kind;
+#[doc(hidden)]
 pub mod loads;
 pub mod log;
 pub mod metrics;

@@ -35,6 +35,7 @@ static HOSTS: RwLock<BTreeMap<IpAddr, String>> = RwLock::new(BTreeMap::new());
 /// # Ok::<(), beam_wire::topology::InvalidAddress>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Address {
     /// An IP address and a port.
     Ip(SocketAddr),
