@@ -219,6 +219,8 @@ fn builder(servers: &[SocketAddr], search: Vec<Name>) -> ResolverBuilder<TokioRu
     // Two attempts of 2 s each tolerate a lost packet, and do not delay a starting node long if a server is down.
     options.timeout = Duration::from_secs(2);
     options.attempts = 2;
+    // Otherwise a query draws any port above 1023, and may hold that of a node which is just starting.
+    options.os_port_selection = true;
     builder
 }
 
