@@ -33,7 +33,7 @@ impl Issuer {
 pub(crate) struct Certificate {
     /// All URIs in its subject alternative names.
     pub(crate) uris: Vec<String>,
-    /// Its distinguished name, for people.
+    /// The distinguished name of the subject, as messages and lists show it.
     pub(crate) subject: String,
     pub(crate) issuer: Issuer,
     /// The bytes of the public key.

@@ -17,7 +17,7 @@ use std::time::Duration;
 /// A certificate, and whether it is usable.
 #[derive(Debug)]
 pub struct CertificateReport {
-    /// Its file, relative to the directory. A stored renewal has its whole path.
+    /// The file of the certificate, relative to the directory. For a renewal in a state directory, this is the whole path.
     pub file: String,
     /// The SPIFFE URI of its identity; for Beam's certificate authority, that of the cluster. Without a URI, its subject.
     pub names: String,

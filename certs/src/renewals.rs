@@ -29,8 +29,10 @@ impl Authority {
         let what = file.display().to_string();
         let der = files::read_certificates(file, "`beam cert node` or `beam cert client`")?.swap_remove(0);
         let old = Certificate::read(&der, &what)?;
-        let serial = serial::of_renewal(env, &old).filter(|_| old.issuer == Issuer::Beam);
-        let serial = serial.ok_or_else(|| not_of_beam(&what))?;
+        if old.issuer != Issuer::Beam {
+            return Err(not_of_beam(&what));
+        }
+        let serial = serial::of_renewal(env, &old).ok_or_else(|| not_of_beam(&what))?;
         let now = env.unix_time();
         // An expired certificate may be renewed.
         let identity = self.verifier(env)?.check_own(&der, &[], now.min(old.not_after))?;
@@ -79,7 +81,7 @@ impl Renewals {
     }
 
     /// Adds the certificates that `trusting` accepts, and forgets those that have expired. Returns why it refused certificates.
-    /// Those that are expired, revoked or superseded are dropped without a reason.
+    /// An expired, revoked or superseded certificate is dropped, and is not reported as refused.
     ///
     /// # Errors
     /// If a root certificate is malformed.

@@ -12,7 +12,7 @@ pub struct CredentialFiles {
     pub(crate) certs: PathBuf,
     pub(crate) name: String,
     state: PathBuf,
-    /// Its version counts how often a clone has stored renewals.
+    /// Wakes [`CredentialFiles::watch`] when any clone has stored renewals.
     pub(crate) stored: Arc<Watched<()>>,
 }
 

@@ -25,7 +25,7 @@ pub fn authority_days_left(expiry: Duration, now: Duration) -> Option<u64> {
 ///
 /// Beam's own certificates are overdue in the last third of their lifetime. cert-manager only begins to renew then, so those of
 /// other authorities are overdue in their last fifth. For them, the lifetime here is the last three fifths of the real one. Nodes
-/// report these two times, so that whoever reads a report applies one rule to all.
+/// report these two times, so that every reader of a report applies one rule to all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
     /// An hour before the lifetime starts. In Beam's own certificates, this is their start.

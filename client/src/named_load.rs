@@ -18,7 +18,7 @@ const DELETED_AT_ONCE: usize = 2048;
 /// [`Client::end_load`].
 #[derive(Debug, Default)]
 pub struct NamedLoad {
-    /// It holds none if the api nodes are of a release that knows no loads.
+    /// The name of the load, set by its first transaction. The name is `None` if the api nodes do not support named loads.
     id: OnceLock<Option<LoadId>>,
     /// The receipts that may be in the database.
     receipts: Mutex<Vec<[Term; 3]>>,

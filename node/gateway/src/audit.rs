@@ -4,6 +4,7 @@ use super::access::{Caller, Holder};
 use super::body::{Request, Response, header};
 use super::problem::Problem;
 use beam_control::telemetry::audit::{Audit, Line};
+use beam_control::telemetry::calls::{CANCELLED, OK};
 use beam_wire::Name;
 use hyper::StatusCode;
 use std::net::IpAddr;
@@ -14,9 +15,6 @@ const CHARACTERS_MAX: usize = 1000;
 
 /// The parameters that say what a request is about. Others may have texts or secrets.
 const PARAMETERS: [&str; 4] = ["graph", "at", "after", "until"];
-
-/// The outcome of a request until it has another one: its client has left, or its gateway has stopped.
-const CANCELLED: &str = "cancelled";
 
 /// The line of a request. It is written when the last clone is dropped.
 #[derive(Clone, Default)]
@@ -29,6 +27,7 @@ impl Record {
         line.set("method", beginning(request.method().as_str()));
         line.set("path", beginning(request.uri().path()));
         line.set("trace", format!("{trace:032x}"));
+        // This outcome stays if the client leaves, or the gateway stops, before the request has ended.
         line.set("outcome", CANCELLED);
 
         let query = request.uri().query().unwrap_or_default();
@@ -84,7 +83,7 @@ impl Record {
         line.set("status", response.status().as_u16());
         line.set("version", header(response.headers(), "beam-version"));
         if !is_streaming {
-            self.ended("ok");
+            self.ended(OK);
         }
     }
 

@@ -10,6 +10,7 @@ use super::access::Spooled;
 use super::body::{Response, streamed};
 use super::exchange::Exchange;
 use super::problem::Problem;
+use beam_control::telemetry::calls::OK;
 use beam_wire::Code;
 use beam_wire::env::Env;
 use bytes::Bytes;
@@ -67,7 +68,7 @@ fn watched(exchange: &Exchange<'_>, mut chunks: Chunks, held: impl Send + 'stati
             if is_end {
                 // The client may send its next request as soon as it sees the end.
                 drop(held.take());
-                record.ended("ok");
+                record.ended(OK);
             }
             match env.timeout(patience, sender.send(next)).await {
                 Ok(Ok(())) if !is_end => {}

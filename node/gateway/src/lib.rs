@@ -10,7 +10,7 @@
 //! - one token gets only a [`share`] of what is scarce;
 //! - memory does not grow with a result or an upload, but one statement or JSON-LD document is parsed whole (up to 256 MiB);
 //! - a request whose client has left is dropped, which cancels its calls to the cluster;
-//! - without TLS or a proxy, and without tokens, it listens on loopback only;
+//! - it listens beyond loopback only with tokens, and with TLS or a proxy;
 //! - pages of other sites can use it only as anonymous callers, who read the present.
 //!
 //! What it never does: it keeps no data of its own, and it does not change the text of a query. Api nodes enforce the rights on graphs.

@@ -24,7 +24,7 @@ use tokio::sync::mpsc::{Receiver, Sender, channel};
 const CHUNK_BYTES: usize = 1 << 20;
 /// Chunks that wait for the network: enough to keep it busy while the next one is made.
 const CHUNKS_WAITING_MAX: usize = 2;
-/// The fastest level of zstd, which makes N-Quads about ten times smaller.
+/// A fast level of zstd, so that compressing does not slow the upload.
 const COMPRESSION_LEVEL: i32 = 1;
 
 /// The names of the files travel in the URL, and proxies limit that to 8 KiB. The history lacks the names beyond this length.
