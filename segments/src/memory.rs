@@ -3,7 +3,8 @@
 //! Pages of filters and dictionaries are read at random, up to four times a row, and a cache with locks would take most of the
 //! time of a scan. So such a page becomes *resident* when it is first read, if there is room, and stays until its segment is
 //! closed. The others share a cache with the pages of tombstones, and with the last pages from which single terms were taken.
-//! Decompressed terms and the rows of single keys have a cache each, and adjacency lists share one with excerpts of dictionaries.
+//! Decoded pages of terms become resident in a share of their own. Further terms and the rows of single keys have a cache each, and
+//! adjacency lists share one with excerpts of dictionaries.
 //! Everything else is read from the page cache of the operating system each time.
 
 use crate::blocks::{KeyRows, Prefix};
@@ -41,8 +42,10 @@ pub struct Memory(Arc<Shared>);
 
 struct Shared {
     limit: u64,
+    /// Half of it is for resident pages of terms, and half for their cache.
     text_bytes_max: u64,
     resident: AtomicU64,
+    resident_texts: AtomicU64,
     opened: AtomicU64,
     pages: FileCache<(PageKind, usize), Arc<dyn Any + Send + Sync>>,
     texts: FileCache<TextKey, Arc<TextPage>>,
@@ -97,19 +100,26 @@ impl Memory {
             limit,
             text_bytes_max,
             resident: AtomicU64::new(0),
+            resident_texts: AtomicU64::new(0),
             opened: AtomicU64::new(0),
             pages: file_cache(limit >> 14, PAGE_SHARE * share),
-            texts: file_cache(limit >> 14, text_bytes_max),
+            texts: file_cache(limit >> 14, text_bytes_max / 2),
             rows: file_cache(row_bytes / ENTRY_BYTES as u64, row_bytes),
             // For so few items it has one shard, so that an item may take most of it.
             lists: file_cache(16, LIST_SHARE * share),
         }))
     }
 
+    /// The memory for decoded terms, in bytes.
+    pub(crate) fn text_bytes_max(&self) -> u64 {
+        self.0.text_bytes_max
+    }
+
     /// The bytes in use.
     pub fn used(&self) -> u64 {
-        let Shared { resident, pages, texts, rows, lists, .. } = &*self.0;
-        resident.load(Relaxed) + pages.weight() + texts.weight() + rows.weight() + lists.weight()
+        let Shared { resident, resident_texts, pages, texts, rows, lists, .. } = &*self.0;
+        let cached = pages.weight() + texts.weight() + rows.weight() + lists.weight();
+        resident.load(Relaxed) + resident_texts.load(Relaxed) + cached
     }
 }
 
@@ -118,6 +128,7 @@ pub(crate) struct Account {
     memory: Arc<Shared>,
     number: u64,
     resident_bytes: AtomicU64,
+    resident_text_bytes: AtomicU64,
     /// All that it has ever put into caches.
     cached_bytes: AtomicU64,
     dictionary_misses: AtomicU64,
@@ -127,8 +138,14 @@ impl Account {
     pub fn open(Memory(memory): &Memory, index_bytes: u64) -> Account {
         memory.resident.fetch_add(index_bytes, Relaxed);
         let number = memory.opened.fetch_add(1, Relaxed);
-        let (cached_bytes, dictionary_misses) = Default::default();
-        Account { memory: memory.clone(), number, resident_bytes: index_bytes.into(), cached_bytes, dictionary_misses }
+        Account {
+            memory: memory.clone(),
+            number,
+            resident_bytes: index_bytes.into(),
+            resident_text_bytes: AtomicU64::new(0),
+            cached_bytes: AtomicU64::new(0),
+            dictionary_misses: AtomicU64::new(0),
+        }
     }
 
     /// The limit that it shares with the other files, in bytes.
@@ -230,9 +247,29 @@ impl Account {
         self.memory.rows.insert((self.number, prefix), (rows, bytes));
     }
 
-    /// The size of the cache of terms.
-    pub fn text_bytes_max(&self) -> u64 {
-        self.memory.text_bytes_max
+    /// Reads a page of terms that is not resident. It becomes so if there is room, and is cached otherwise.
+    pub fn text_page(
+        &self,
+        slot: &OnceLock<Arc<TextPage>>,
+        number: usize,
+        from_file: impl FnOnce() -> Result<TextPage>,
+    ) -> Result<Arc<TextPage>> {
+        let key = TextKey::Page(number as u32);
+        if let Some(page) = self.texts(key) {
+            return Ok(page);
+        }
+
+        let page = from_file()?;
+        let bytes = page.memory_bytes() as u64;
+        if self.memory.resident_texts.load(Relaxed) + bytes > self.memory.text_bytes_max / 2 {
+            return Ok(self.keep_texts(key, page));
+        }
+        let resident = slot.get_or_init(|| {
+            self.memory.resident_texts.fetch_add(bytes, Relaxed);
+            self.resident_text_bytes.fetch_add(bytes, Relaxed);
+            Arc::new(page)
+        });
+        Ok(resident.clone())
     }
 
     pub fn texts(&self, key: TextKey) -> Option<Arc<TextPage>> {
@@ -255,6 +292,7 @@ impl Account {
 impl Drop for Account {
     fn drop(&mut self) {
         self.memory.resident.fetch_sub(*self.resident_bytes.get_mut(), Relaxed);
+        self.memory.resident_texts.fetch_sub(*self.resident_text_bytes.get_mut(), Relaxed);
         if *self.cached_bytes.get_mut() > self.memory.limit / REMOVED_ONE_IN {
             self.memory.pages.retain(|(file, _), _| *file != self.number);
             self.memory.texts.retain(|(file, _), _| *file != self.number);

@@ -9,7 +9,7 @@ use crate::memory::{Account, Memory};
 use crate::page::{PageWriter, ReadAt, Section, damaged, has_magic, read_index};
 use crate::symbols::Symbols;
 use crate::table::{Table, TableIndex};
-use crate::texts::TextIndex;
+use crate::texts::{TextIndex, TextPage};
 use beam_model::TermId;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
@@ -58,6 +58,8 @@ pub struct Segment {
     pub(crate) dictionary: Box<[OnceLock<DictionaryPage>]>,
     pub(crate) filter: Box<[OnceLock<FilterPage>]>,
     pub(crate) digests: Box<[OnceLock<Box<[TermId]>>]>,
+    /// Empty if the decoded terms would not fit into memory.
+    pub(crate) texts: Box<[OnceLock<Arc<TextPage>>]>,
 }
 
 impl Segment {
@@ -74,13 +76,14 @@ impl Segment {
         let dictionary: Box<[_]> = (0..index.dictionary.section.pages()).map(|_| OnceLock::new()).collect();
         let filter: Box<[_]> = (0..filter::pages(index.dictionary.ids)).map(|_| OnceLock::new()).collect();
         let digests: Box<[_]> = dictionary.iter().map(|_| OnceLock::new()).collect();
+        let texts: Box<[_]> = (0..index.texts.pages_kept_in(memory)).map(|_| OnceLock::new()).collect();
         let tables: usize = index.tables.iter().map(TableIndex::bytes).sum();
         // An offset and a first key for each page.
         let listed = 25 * dictionary.len() + 12 * index.texts.section.pages() + tables;
-        let slots = size_of_val(&*dictionary) + size_of_val(&*filter) + size_of_val(&*digests);
+        let slots = size_of_val(&*dictionary) + size_of_val(&*filter) + size_of_val(&*digests) + size_of_val(&*texts);
         let symbols: usize = index.texts.symbols.iter().map(Symbols::bytes).sum();
         let account = Account::open(memory, (listed + slots + symbols) as u64);
-        Ok(Arc::new(Segment { file, index, account, inserted: OnceLock::new(), dictionary, filter, digests }))
+        Ok(Arc::new(Segment { file, index, account, inserted: OnceLock::new(), dictionary, filter, digests, texts }))
     }
 
     /// The size of its file.

@@ -212,6 +212,31 @@ fn a_scan_in_many_calls_reads_a_dictionary_that_does_not_fit_in_long_runs() {
 }
 
 #[test]
+fn long_terms_are_decompressed_only_when_they_are_read() {
+    const LONG: usize = 2 << 20;
+    let ids = BTreeSet::from_iter((0..16).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))));
+    let (mut builder, mut file) = (Builder::default(), Vec::new());
+    (0..).zip(&ids).for_each(|(local, id)| builder.add_term(id, &vec![7; if local % 2 == 0 { 9 } else { LONG }]));
+    builder.write(&mut file).unwrap();
+    let memory = Memory::new(1 << 30);
+    let segment = Segment::open(Arc::new(file), &memory).unwrap();
+
+    assert_eq!(segment.term_at(0).unwrap().as_deref(), Some(&[7; 9][..]));
+    assert!(memory.used() < LONG as u64, "a short term has brought its neighbour");
+    let locals = Vec::from_iter(0..16);
+    segment.terms_at(&locals[1..], &mut |_, _| ControlFlow::Break(())).unwrap();
+    assert!(memory.used() < 2 * LONG as u64, "a read that ends at the first long term has brought others");
+
+    let mut lengths = Vec::new();
+    let mut keep = |_, term: &[u8]| {
+        lengths.push(term.len());
+        ControlFlow::Continue(())
+    };
+    segment.terms_at(&locals, &mut keep).unwrap();
+    assert_eq!(lengths, [9, LONG].repeat(8));
+}
+
+#[test]
 fn terms_from_all_zstd_pages_stay_cached_although_the_pages_do_not_fit() {
     let (mut builder, mut file) = (Builder::default(), Vec::new());
     let ids = Vec::from_iter((0..40_000).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))));
@@ -399,8 +424,11 @@ fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
     let whole = file_of(0..2);
     let texts = Vec::from_iter(terms.values());
 
-    for (memory, step) in [(0, 1), (0, 301), (1 << 30, 1), (1 << 30, 301)] {
-        let segment = Segment::open(whole.clone(), &Memory::new(memory)).unwrap();
+    // With this much memory, the pages of terms fit, but only about half of them become resident.
+    let tight = 5 * 4096 * Segment::open(whole.clone(), &Memory::new(0)).unwrap().index.texts.section.pages() as u64;
+    for (limit, step) in [(0, 1), (0, 301), (tight, 1), (tight, 37), (1 << 30, 1), (1 << 30, 301)] {
+        let memory = Memory::new(limit);
+        let segment = Segment::open(whole.clone(), &memory).unwrap();
         assert_eq!(segment.index.texts.symbols.len(), 2, "IRIs and literals have a table each");
         let locals = Vec::from_iter((0..segment.ids()).step_by(step));
         let mut found = vec![None; locals.len()];
@@ -413,6 +441,11 @@ fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
             assert_eq!(found.as_ref(), is_stored(local as usize).then_some(texts[local as usize]));
             assert!(step == 1 || segment.term_at(local).unwrap().as_deref() == found.as_deref());
         }
+
+        let resident = segment.texts.iter().filter(|slot| slot.get().is_some()).count();
+        assert!(limit != tight || (1..segment.texts.len()).contains(&resident), "{resident} pages are resident");
+        drop(segment);
+        assert!(limit == 0 || memory.used() == 0, "{} of {limit} bytes are not returned", memory.used());
     }
 
     struct Alone;

@@ -6,7 +6,7 @@
 //! zstd page    size of the entries(LEB128)  zstd(entries)
 //! ```
 //!
-//! The terms that a query needs are spread over all pages. So pages are cached, decoded, only if all of a segment fit.
+//! The terms that a query needs are spread over all pages. So pages are kept in memory, decoded, only if all of a segment fit.
 //! Otherwise a term is taken from its coded page by itself, which is too quick to cache it. Few terms are not worth a
 //! table of [symbols](crate::symbols), and earlier formats have none. Of such pages, the wanted terms are cached.
 
@@ -17,14 +17,15 @@ pub(crate) use write::{Compression, write};
 use crate::column::read_number;
 use crate::dictionary::DictionaryReader;
 use crate::error::Result;
-use crate::memory::{PageKind, TextKey};
+use crate::memory::{Memory, PageKind, TextKey};
 use crate::page::{PageReader, Section, damaged};
 use crate::segment::Segment;
 use crate::symbols::Symbols;
 use beam_model::TermId;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::cell::RefCell;
-use std::hint::black_box;
+use std::hint::{black_box, select_unpredictable};
 use std::ops::{ControlFlow, Deref, Range};
 use std::sync::Arc;
 use zstd::bulk::Decompressor;
@@ -37,6 +38,9 @@ const PAGE_BYTES_MAX: u64 = 256 << 20;
 
 /// The terms for whose memory the processor waits at once.
 const TERMS_TOGETHER: usize = 32;
+
+/// Fewer terms are read together once their pages have so many bytes. No query pays for them, and its read may end at the first.
+const BYTES_TOGETHER: usize = 1 << 20;
 
 thread_local! {
     /// Creating one takes longer than decompressing a page.
@@ -59,8 +63,30 @@ impl TextIndex {
         self.first.len() == self.section.pages()
     }
 
+    /// How many decoded pages may be kept in memory: all of them, or none.
+    pub fn pages_kept_in(&self, memory: &Memory) -> usize {
+        let pages = self.section.pages();
+        if (pages * PAGE_BYTES) as u64 <= memory.text_bytes_max() { pages } else { 0 }
+    }
+
     fn page_of(&self, local: u32) -> usize {
         self.first.partition_point(|first| *first <= local).saturating_sub(1)
+    }
+
+    /// The pages of ascending local ids. The binary searches go in step, so that the processor waits for their memory at once.
+    fn pages_of(&self, locals: &[u32]) -> Vec<usize> {
+        let [Some(lowest), Some(highest)] = [locals.first(), locals.last()] else { return Vec::new() };
+        let start = self.page_of(*lowest);
+        let mut pages = vec![start; locals.len()];
+        let mut candidates = (self.page_of(*highest) + 1).saturating_sub(start);
+        while candidates > 1 {
+            let half = candidates / 2;
+            for (page, local) in pages.iter_mut().zip(locals) {
+                *page = select_unpredictable(self.first[*page + half] <= *local, *page + half, *page);
+            }
+            candidates -= half;
+        }
+        pages
     }
 
     /// None for a zstd page.
@@ -199,7 +225,7 @@ impl Segment {
             return Ok(None);
         }
         if self.caches_pages() {
-            return self.cached_text_page(self.index.texts.page_of(local))?.find(self, local).map(Some);
+            return self.cached_text_page(self.index.texts.page_of(local))?.into_owned().find(self, local).map(Some);
         }
         let mut page = TextPage::default();
         self.terms_at(&[local], &mut |_, term| {
@@ -220,8 +246,7 @@ impl Segment {
             let rest = &locals[done..];
             let each = &mut |position, term: &[u8]| each(done + position, term);
             let (count, flow) = if self.caches_pages() {
-                let count = rest.len().min(TERMS_TOGETHER);
-                (count, self.terms_of_cached_pages(&rest[..count], each)?)
+                self.terms_of_cached_pages(&rest[..rest.len().min(TERMS_TOGETHER)], each)?
             } else {
                 let page = index.page_of(rest[0]);
                 let count = 1 + rest[1..].iter().take_while(|local| index.ids_of(page).contains(local)).count();
@@ -235,15 +260,26 @@ impl Segment {
         Ok(())
     }
 
-    fn terms_of_cached_pages(&self, locals: &[u32], each: &mut Each<'_>) -> Result<ControlFlow<()>> {
+    /// Reads the terms of the first of some ids, and returns for how many.
+    fn terms_of_cached_pages(&self, locals: &[u32], each: &mut Each<'_>) -> Result<(usize, ControlFlow<()>)> {
+        // In loops without branches, the processor loads many things at once: the slots of the pages, then what each step needs.
+        let numbers = self.index.texts.pages_of(locals);
+        black_box(
+            numbers.iter().filter_map(|number| self.texts[*number].get()).fold(0, |all, page| all ^ page.terms.len()),
+        );
+
         let mut pages = Vec::with_capacity(locals.len());
         // For each id, the position of its page among those, and where it probably is in that.
         let mut places = Vec::with_capacity(locals.len());
-        let mut ids = 0..0;
-        for local in locals {
+        let (mut ids, mut bytes) = (0..0, 0);
+        for (local, number) in locals.iter().zip(numbers) {
             if !ids.contains(local) {
-                let number = self.index.texts.page_of(*local);
-                pages.push(self.cached_text_page(number)?);
+                if bytes > BYTES_TOGETHER {
+                    break;
+                }
+                let page = self.cached_text_page(number)?;
+                bytes += page.bytes.len();
+                pages.push(page);
                 ids = self.index.texts.ids_of(number);
             }
             // Stored terms are spread evenly.
@@ -251,19 +287,19 @@ impl Segment {
             places.push((pages.len() - 1, guess));
         }
 
-        // In loops without branches, the processor loads many of them at once.
         let guessed =
             || places.iter().filter_map(|(page, guess)| Some((&pages[*page], pages[*page].terms.get(*guess)?)));
         black_box(guessed().fold(0, |all, (_, (local, _))| all ^ local));
         let byte = |page: &TextPage, position: u32| page.bytes.get(position as usize).copied().unwrap_or(0);
         black_box(guessed().fold(0, |all, (page, (_, bytes))| all ^ byte(page, bytes.start) ^ byte(page, bytes.end)));
 
-        Ok(places.into_iter().enumerate().try_for_each(|(i, (page, guess))| {
+        let flow = places.iter().copied().enumerate().try_for_each(|(i, (page, guess))| {
             let page = &pages[page];
             let is_right = page.terms.get(guess).is_some_and(|(local, _)| *local == locals[i]);
             let position = if is_right { Some(guess) } else { page.position(locals[i]) };
             position.map_or(ControlFlow::Continue(()), |position| each(i, page.term(position)))
-        }))
+        });
+        Ok((places.len(), flow))
     }
 
     /// Reads some terms of one page, in a segment whose pages are not cached.
@@ -297,14 +333,15 @@ impl Segment {
     }
 
     fn caches_pages(&self) -> bool {
-        (self.index.texts.section.pages() * PAGE_BYTES) as u64 <= self.account.text_bytes_max()
+        !self.texts.is_empty()
     }
 
-    fn cached_text_page(&self, number: usize) -> Result<Arc<TextPage>> {
-        let key = TextKey::Page(number as u32);
-        match self.account.texts(key) {
-            Some(page) => Ok(page),
-            None => Ok(self.account.keep_texts(key, self.read_text_page(&mut PageReader::default(), number)?)),
+    fn cached_text_page(&self, number: usize) -> Result<Cow<'_, Arc<TextPage>>> {
+        let slot = &self.texts[number];
+        let from_file = || self.read_text_page(&mut PageReader::default(), number);
+        match slot.get() {
+            Some(resident) => Ok(Cow::Borrowed(resident)),
+            None => self.account.text_page(slot, number, from_file).map(Cow::Owned),
         }
     }
 

@@ -15,6 +15,9 @@ use std::ops::Deref;
 const SAMPLE_BYTES: usize = 512 << 10;
 /// The terms of one table. Literals of several datatypes follow one another, so tables are renewed.
 const RUN_BYTES: usize = 8 << 20;
+
+/// A longer term has a page of its own, so that reading its neighbours does not decompress it.
+const LONG_TERM_BYTES: usize = 64 << 10;
 /// Terms are compressed again in every merge.
 const ZSTD_LEVEL: i32 = 1;
 
@@ -100,6 +103,9 @@ impl Writer<'_, '_> {
     }
 
     fn add(&mut self, local: u32, term: &[u8]) -> Result<()> {
+        if term.len() > LONG_TERM_BYTES {
+            self.end_page()?;
+        }
         if self.entries.is_empty() {
             self.index.first.push(local);
             self.last = local;
