@@ -31,6 +31,8 @@ struct Known {
     samples: HashMap<(DatabaseId, Pattern), (u64, Estimate)>,
     /// Each with the entry that was applied then.
     predicates: HashMap<Predicate, (LogIndex, Estimate)>,
+    /// The numbers of facts with frequent objects, such as classes, each with the entry that was applied then.
+    counts: HashMap<(DatabaseId, Pattern), (LogIndex, u64)>,
     /// The sampled objects of predicates, each with the number of facts that they were taken of.
     objects: HashMap<Predicate, (u64, Arc<[TermId]>)>,
 }
@@ -53,19 +55,31 @@ impl Statistics {
                 Ok(Estimate { facts, subjects, objects: estimate.objects.min(facts) })
             });
         }
-        let (order, terms) = match (pattern.predicate, pattern.object) {
-            (_, None) => return Ok(estimate),
-            (Some(predicate), Some(object)) => (Order::Posg, vec![predicate, object]),
-            (None, Some(object)) => (Order::Opsg, vec![object]),
+        let Some(object) = pattern.object else { return Ok(estimate) };
+        Ok(Estimate { facts: self.with_object(snapshot, pattern, object)?, ..estimate })
+    }
+
+    /// The facts of a pattern with its object. Counting them decodes up to two pages of each segment.
+    fn with_object(&self, snapshot: &Snapshot, pattern: &Pattern, object: TermId) -> Result<u64, StorageError> {
+        let (applied, key) = (snapshot.progress().applied, (snapshot.database(), *pattern));
+        if let Some((_, facts)) = self.known().counts.get(&key).filter(|(then, _)| *then == applied) {
+            return Ok(*facts);
+        }
+
+        let (order, terms) = match pattern.predicate {
+            Some(predicate) => (Order::Posg, vec![predicate, object]),
+            None => (Order::Opsg, vec![object]),
         };
         let mut facts = snapshot.rows_with(order, &terms)?;
         if !snapshot.has_graph_order() {
             // The data of an earlier layout is in no segment.
-            facts +=
-                snapshot.versions(&Selection::of(order, Lifetimes::LIVE).with_prefix(&terms))?.take(READ_MAX).count()
-                    as u64;
+            let selection = Selection::of(order, Lifetimes::LIVE).with_prefix(&terms);
+            facts += snapshot.versions(&selection)?.take(READ_MAX).count() as u64;
         }
-        Ok(Estimate { facts, ..estimate })
+        if facts > READ_MAX as u64 {
+            keep(&mut self.known().counts, key, (applied, facts));
+        }
+        Ok(facts)
     }
 
     /// A sample of the objects of a predicate.
