@@ -2,7 +2,7 @@
 
 use crate::lifecycle::holdings::Holdings;
 use crate::lifecycle::instance::Instance;
-use crate::storage::{OpenError, Snapshot};
+use crate::storage::OpenError;
 use crate::{ViewError, ViewOptions};
 use beam_wire::env::Env;
 use beam_wire::message::log::Entries;
@@ -89,11 +89,6 @@ impl Replay {
         let service = self.0.service().ok_or_else(|| CallError::never(Code::Storage, "the view has no data"))?;
         let applied = self.0.status().applied;
         service.scan(applied, applied).await.map(drop)
-    }
-
-    /// What it has applied so far; none while it has no data.
-    pub fn snapshot(&self) -> Option<Snapshot> {
-        Some(self.0.service()?.store.snapshot())
     }
 
     /// Stops the view.

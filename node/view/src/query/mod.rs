@@ -22,7 +22,7 @@ mod windows;
 
 pub use counts::Counts;
 pub use live_lists::LiveLists;
-pub use setting::{LastIndexes, LastSettings};
+pub use setting::LastRead;
 pub use statistics::Statistics;
 pub use windows::Naming;
 

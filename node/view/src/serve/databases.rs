@@ -1,11 +1,12 @@
 //! The catalog of a version, and what a view remembers for the queries of each database.
 
 use super::service::ViewService;
-use crate::query::{LastIndexes, LastSettings};
+use crate::query::LastRead;
 use beam_engine::Schemas;
 use beam_wire::database::{Catalog, Database};
 use beam_wire::message::database::{Databases, ViewDatabases};
 use beam_wire::quic::Handle;
+use beam_wire::settings::{IndexDefinition, QuerySettings};
 use beam_wire::{CallError, DatabaseId};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -19,9 +20,9 @@ pub struct Memo {
     /// The schemas that inference has read.
     pub schemas: Schemas,
     /// The settings of queries.
-    pub settings: LastSettings,
+    pub settings: LastRead<QuerySettings>,
     /// The definitions of indexes.
-    pub indexes: LastIndexes,
+    pub indexes: LastRead<Vec<IndexDefinition>>,
 }
 
 /// The memos of `default` and of the databases that were queried last.
