@@ -99,17 +99,33 @@ export class Tab {
     );
   }
 
+  /** Presses again if something that has loaded meanwhile has moved the element away from the pointer. */
   async click(selector) {
-    const locate = (selector) => {
+    const aim = (selector) => {
       const element = document.querySelector(selector);
       element?.scrollIntoView({ block: "center" });
       const box = element?.getClientRects()[0];
-      return box && { x: box.x + box.width / 2, y: box.y + box.height / 2 };
+      if (!box) return null;
+      const check = (event) => {
+        const now = element.getClientRects()[0];
+        window.hasMissed = now?.x !== box.x || now?.y !== box.y;
+        if (!window.hasMissed) return;
+        event.preventDefault();
+        event.stopImmediatePropagation();
+      };
+      addEventListener("mousedown", check, { capture: true, once: true });
+      window.hasMissed = false;
+      return { x: box.x + box.width / 2, y: box.y + box.height / 2 };
     };
-    const point = await until(selector, () => this.evaluate(locate, selector));
-    for (const type of ["mousePressed", "mouseReleased"]) {
-      await this.send("Input.dispatchMouseEvent", { type, ...point, button: "left", clickCount: 1 });
-    }
+    const mouse = (type, point) =>
+      this.send("Input.dispatchMouseEvent", { type, ...point, button: "left", clickCount: 1 });
+    const press = async () => {
+      const point = await this.evaluate(aim, selector);
+      if (!point) return null;
+      await mouse("mousePressed", point);
+      return (await this.evaluate(() => window.hasMissed)) ? null : point;
+    };
+    await mouse("mouseReleased", await until(selector, press));
   }
 
   /** @param {string} chord such as `Enter` or `Ctrl+a` */

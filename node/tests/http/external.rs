@@ -122,8 +122,20 @@ fn debian_package() {
     run("the Debian package", Command::new(source("tests/deploy/package.sh")).env("BEAM", BEAM));
 }
 
+/// The suites of `tests/browser` that change the cluster or its databases. They have a cluster of their own, and run beside the others.
+const SUITES_THAT_ADMINISTER: [&str; 4] = ["cluster", "databases", "history", "shapes"];
+
 #[test]
-fn web_page() {
+fn web_page_administers() {
+    run_browser_suites(|suite| SUITES_THAT_ADMINISTER.contains(&suite));
+}
+
+#[test]
+fn web_page_queries() {
+    run_browser_suites(|suite| !SUITES_THAT_ADMINISTER.contains(&suite));
+}
+
+fn run_browser_suites(is_chosen: impl Fn(&str) -> bool) {
     if !is_installed("node") || !is_installed(&std::env::var("CHROMIUM").unwrap_or("chromium".into())) {
         return skip("the web page", "it needs node and chromium");
     }
@@ -133,7 +145,8 @@ fn web_page() {
     let of_shop = home.token("shop --database shop");
     let guarded = home.gateway("--tokens tokens.json");
     let files = std::fs::read_dir(source("tests/browser")).unwrap().map(|entry| entry.unwrap().path());
-    let tests: Vec<_> = files.filter(|file| file.to_string_lossy().ends_with(".test.mjs")).collect();
+    let suite_of = |file: &std::path::Path| Some(file.file_name()?.to_str()?.strip_suffix(".test.mjs")?.to_owned());
+    let tests: Vec<_> = files.filter(|file| suite_of(file).is_some_and(|suite| is_chosen(&suite))).collect();
     assert!(!tests.is_empty());
     let settings = [
         ("BEAM_URL", &beam.url),
