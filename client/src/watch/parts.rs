@@ -4,6 +4,7 @@ use super::options::{After, FeedOptions};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::reach::Changes;
+use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{FactChange, WatchReply, Watched};
 use beam_wire::message::database::InDatabase;
@@ -116,7 +117,25 @@ impl fmt::Display for ChangeSetKind {
 struct Open {
     node: Name,
     replies: Caller<InDatabase<WatchRequest>>,
+    /// When the stream last showed life, and how much of its next reply had arrived then.
     received: Instant,
+    pending_bytes: usize,
+}
+
+impl Open {
+    /// The next reply. One with a long fact can take many seconds, so its bytes count as heartbeats.
+    async fn next(&mut self, env: &Env) -> Result<Option<Watched>, CallError> {
+        loop {
+            let reply = env.timeout_at(self.received + HEARTBEAT_TIMEOUT, self.replies.next()).await;
+            let pending_before = std::mem::replace(&mut self.pending_bytes, self.replies.pending_bytes());
+            self.received = env.now();
+            match reply {
+                Ok(reply) => return reply,
+                Err(_) if self.pending_bytes > pending_before => {}
+                Err(_) => return Err(CallError::elsewhere(Code::Unavailable, "no heartbeat within 4 s")),
+            }
+        }
+    }
 }
 
 /// The state of reconnecting.
@@ -170,12 +189,7 @@ impl ChangeStream {
                 }
             };
 
-            let env = self.client.env();
-            let silent = |_| Err(CallError::elsewhere(Code::Unavailable, "no heartbeat within 4 s"));
-            let reply =
-                env.timeout_at(open.received + HEARTBEAT_TIMEOUT, open.replies.next()).await.unwrap_or_else(silent);
-            open.received = env.now();
-            match reply {
+            match open.next(self.client.env()).await {
                 Ok(Some(watched)) => {
                     if let Some(event) = self.receive(watched) {
                         return Ok(event);
@@ -294,9 +308,10 @@ async fn begin(client: Client, request: WatchRequest) -> Result<(Open, Place), C
         Box::pin(async move {
             let mut replies = peer.call(request, CallOptions::default()).await?;
             match replies.next().await? {
-                Some(Watched { reply: WatchReply::Reached(_), place }) => {
-                    Ok((Open { node: peer.info().hello.name.clone(), replies, received: env.now() }, place))
-                }
+                Some(Watched { reply: WatchReply::Reached(_), place }) => Ok((
+                    Open { node: peer.info().hello.name.clone(), replies, received: env.now(), pending_bytes: 0 },
+                    place,
+                )),
                 _ => Err(CallError::elsewhere(Code::Internal, "the change stream has no start version")),
             }
         })

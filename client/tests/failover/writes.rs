@@ -80,7 +80,7 @@ fn a_transaction_that_is_too_large_is_not_sent() {
     play(|stage| async move {
         stage.query().await.unwrap();
         stage.asked();
-        let text = "x".repeat(17 << 20);
+        let text = "x".repeat(49 << 20);
         let mut facts = Builder::new();
         let iri = |text: &str| Term::Iri(text.to_owned());
         facts.insert([iri("urn:a"), iri("urn:b"), Term::string(text)], None).unwrap();

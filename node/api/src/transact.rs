@@ -1,11 +1,10 @@
 //! The route of transactions that a client has encoded, and of their parts.
 
-use crate::write::verdict::{still_known, too_large, wrong_epoch};
+use crate::write::verdict::{check_triple_terms, still_known, too_large, wrong_epoch};
 use crate::write::{
     AwaitVerdict, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, Written, own_envelope,
 };
-use beam_wire::command::{Bulk, Command, Stamp};
-use beam_wire::command::{STAMP_FORMAT, TRIPLE_TERMS_MAX};
+use beam_wire::command::{BULK_FORMAT, Bulk, Command, STAMP_FORMAT, Stamp};
 use beam_wire::database::Envelope;
 use beam_wire::message::api::TransactReply;
 use beam_wire::message::request::TransactRequest;
@@ -87,11 +86,8 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
     if Envelope::is_on(body) {
         return Err(own_envelope());
     }
-    if Command::has_too_many_triple_terms(body) {
-        let message = format!("the transaction has more than {TRIPLE_TERMS_MAX} triple terms: split it");
-        return Err(CallError::never(Code::TooLarge, message));
-    }
-    // Later formats have no encoding of their own, and views reject such a body while its format is not in force.
+    check_triple_terms(body)?;
+    // Only pieces hold a body of a later format. Views reject any other while its format is not in force.
     if Command::format_of(body).is_ok_and(|format| format > STAMP_FORMAT) {
         return Err(CallError::never(Code::Invalid, "a command must be written in the oldest format that has it"));
     }
@@ -104,6 +100,9 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
         Command::Bulk(bulk) => PlannedWrite::encoded(&bulk, body.clone()).map(Checked::Commit),
         Command::Part(part) => {
             part.check_size().map_err(too_large)?;
+            if part.format() > BULK_FORMAT {
+                return Err(CallError::never(Code::TooLarge, "a part with so long a fact must be written in pieces"));
+            }
             Ok(Checked::Part(part.id, SettingsWrite::of_part(&part)?))
         }
         Command::Piece(piece) => {
@@ -118,7 +117,7 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beam_wire::command::{Builder, ERASURE, FACT_BYTES_MAX, PartBuilder, Piece, Writer};
+    use beam_wire::command::{Builder, ERASURE, PartBuilder, Piece, SHORT_FACT_BYTES_MAX, Writer};
     use beam_wire::{DatabaseId, Epoch, LogIndex, Term};
 
     #[test]
@@ -145,7 +144,7 @@ mod tests {
         // A long term compresses well on disk, but is sent uncompressed to readers.
         let mut long = PartBuilder::new();
         let iri = |text: &str| Term::Iri(text.into());
-        long.add_terms(true, &[iri("x:s"), iri("x:p"), Term::string("x".repeat(FACT_BYTES_MAX))], None).unwrap();
+        long.add_terms(true, &[iri("x:s"), iri("x:p"), Term::string("x".repeat(SHORT_FACT_BYTES_MAX))], None).unwrap();
         assert_eq!(refusal(&Command::Part(long.build(id)).encode()), Some(Code::TooLarge));
     }
 }

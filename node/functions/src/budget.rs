@@ -5,7 +5,7 @@ use oxrdf::BlankNode;
 use std::time::Duration;
 
 /// The size of a computed term: a little more than the largest that can be stored, so that every stored text can be worked on.
-pub const TERM_BYTES_MAX: usize = 17 << 20;
+pub const TERM_BYTES_MAX: usize = 49 << 20;
 
 /// How deep triple terms can be nested. Deeper ones can be neither stored nor sent.
 pub const TRIPLE_DEPTH_MAX: usize = 64;

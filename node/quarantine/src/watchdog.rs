@@ -18,8 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-/// The default of [`WatchOptions::hung_after`]. The longest steps that cannot be interrupted, such as a regular expression on a text of
-/// 17 MiB, take a few seconds.
+/// The default of [`WatchOptions::hung_after`]. The longest steps that cannot be interrupted, such as reading the longest literal,
+/// take far less.
 pub const HUNG_AFTER: Duration = Duration::from_secs(10);
 
 const TICK: Duration = Duration::from_millis(250);

@@ -14,11 +14,12 @@ use beam_rdf::quads::{QuadFormat, Quads};
 use beam_remote::view::RemoteViews;
 use beam_testbed::name;
 use beam_tests::{SimCluster, with_large_stack};
-use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, PIECES_MAX, Piece, Rejection, Verdict};
+use beam_wire::command::{Builder, Bulk, Command, FORMAT, Piece, Rejection, Verdict, pieces_max};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::Call;
 use beam_wire::message::api::ApiTransact;
+use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::{ViewProblem, ViewProblems, ViewSave, ViewStatus, ViewVerdict};
 use beam_wire::quic::{Directory, Lane, Peers};
 use beam_wire::topology::Topology;
@@ -127,19 +128,23 @@ impl Story {
         self.cluster.start_node(&name(node)).await
     }
 
-    /// Writes a transaction whose pieces are too large to be joined to the log itself, as an older api node would. Returns its version.
-    async fn append_oversized(&self, after: Version) -> Result<Version> {
+    /// Writes a transaction whose pieces are too large to be joined under a format to the log itself, as an older api node would.
+    /// Returns its version.
+    async fn append_oversized(&self, after: Version, format: u16) -> Result<Version> {
         let (id, deadline) = (TransactionId::new(after.index, 1), self.cluster.env().now() + PATIENCE);
-        let piece = oversized_piece(id);
-        let pieces = self.source.log.append(vec![piece.clone(), piece], deadline).await?;
+        let count = pieces_max(format) * BODY_BYTES_MAX / OVERSIZED_BYTES + 1;
+        let pieces = self.source.log.append(vec![oversized_piece(id); count], deadline).await?;
         let commit = commit_of(id, after, pieces.iter().map(|piece| piece.index).collect());
         Ok(self.source.log.append(vec![commit], deadline).await?[0])
     }
 }
 
-/// It compresses to some 40 KB. Two exceed the limit.
+/// Two such pieces just exceed the limit of the formats 2 and 3.
+const OVERSIZED_BYTES: usize = 18_432_000 / 2 + 1;
+
+/// It compresses to some 40 KB.
 fn oversized_piece(id: TransactionId) -> Bytes {
-    Command::Piece(Piece { id, bytes: vec![0; JOINED_BYTES_MAX / 2 + 1].into() }).encode()
+    Command::Piece(Piece { id, bytes: vec![0; OVERSIZED_BYTES].into() }).encode()
 }
 
 fn commit_of(id: TransactionId, read: Version, pieces: Vec<LogIndex>) -> Bytes {
@@ -158,17 +163,29 @@ async fn restores_whole(world: SimWorld, backup: PathBuf, to: Option<LogIndex>, 
 
 #[test]
 fn oversized_pieces_are_refused_by_api_nodes_and_rejected_by_views() {
-    with_large_stack(|| {
+    refuse_and_reject_oversized_pieces(3);
+    refuse_and_reject_oversized_pieces(FORMAT);
+}
+
+/// Lets the log begin with a format.
+fn with_format(format: u16) -> impl FnOnce(&mut SimCluster) {
+    move |cluster| {
+        cluster.formats = cluster.topology.nodes_with(Role::Log).map(|node| (node.name.clone(), format)).collect();
+    }
+}
+
+fn refuse_and_reject_oversized_pieces(format: u16) {
+    with_large_stack(move || {
         SimWorld::run(1, |world| async move {
-            let story = Story::start(world, |_| {}).await?;
+            let story = Story::start(world, with_format(format)).await?;
             let before = story.write(0..1).await?;
             let id = TransactionId::new(before.index, 2);
-            let many_pieces = commit_of(id, before, (1..=PIECES_MAX as u64 + 1).map(LogIndex).collect());
+            let many_pieces = commit_of(id, before, (1..=pieces_max(format) as u64 + 1).map(LogIndex).collect());
             for command in [oversized_piece(id), many_pieces] {
                 let refused = story.ask("api-va", &ApiTransact { command, wait: true }).await;
                 ensure!(refused.as_ref().is_err_and(|error| error.code == Code::TooLarge), "{refused:?}");
             }
-            let at = story.append_oversized(before).await?;
+            let at = story.append_oversized(before, format).await?;
             ensure!(story.ask("view-va-1a", &ViewVerdict { at }).await? == Verdict::Rejected(Rejection::Malformed));
             story.write(1..2).await?;
             ensure!(story.facts(Position::Latest).await? == 2);
@@ -184,11 +201,8 @@ fn an_entry_that_stops_all_views_is_named_and_left_behind_by_a_restore() {
         let backup = tempfile::tempdir()?;
         let directory = backup.path().to_owned();
         let entry = SimWorld::run(2, |world| async move {
-            let format_2 = |cluster: &mut SimCluster| {
-                cluster.formats = cluster.topology.nodes_with(Role::Log).map(|node| (node.name.clone(), 2)).collect();
-            };
-            let mut story = Story::start(world, format_2).await?;
-            let entry = story.append_oversized(story.write(0..5).await?).await?.index;
+            let mut story = Story::start(world, with_format(2)).await?;
+            let entry = story.append_oversized(story.write(0..5).await?, 2).await?.index;
             story.sleep(2).await;
             story.restart("view-va-2a").await?;
             story.sleep(5).await;
@@ -320,7 +334,7 @@ fn stopped_views_are_exported_at_the_newest_version_that_all_partitions_hold() {
 
             // One partition is ahead.
             story.cluster.kill_node(&views[0], Loss::Nothing).await;
-            story.append_oversized(newest).await?;
+            story.append_oversized(newest, FORMAT).await?;
             story.sleep(2).await;
             story.cluster.kill_node(&views[1], Loss::Nothing).await;
             let half = StoppedViews::open(&directories[..1]).err().context("one partition is not enough")?.to_string();

@@ -55,11 +55,11 @@ fn invalid_and_oversized_requests_are_refused_without_effect() {
         refused(writer.update("INSERT DATA { <urn:a> }").await, Code::Invalid, "line 1");
         let mut facts = Builder::new();
         let iri = |text: &str| Term::Iri(text.to_owned());
-        let long = "x".repeat(17 << 20);
+        let long = "x".repeat(49 << 20);
         facts.insert([iri("urn:a"), iri("urn:p"), Term::string(&long)], None)?;
         refused(writer.write(facts).await, Code::TooLarge, "bytes in one fact");
         // A small request can produce a large fact.
-        let parts = ["?a"; 20].join(", ");
+        let parts = ["?a"; 60].join(", ");
         let bound = format!("BIND('{}' AS ?a) BIND(CONCAT({parts}) AS ?t)", "x".repeat(900_000));
         let update = format!("INSERT {{ <urn:b> <urn:p> ?t }} WHERE {{ {bound} }}");
         refused(writer.update(&update).await, Code::TooLarge, "a computed term");

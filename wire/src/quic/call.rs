@@ -51,6 +51,12 @@ impl<C: Call> Caller<C> {
         self.replies.next().await
     }
 
+    /// The bytes of further replies that have been read. While they grow, the peer is alive, however long a reply takes.
+    #[doc(hidden)]
+    pub fn pending_bytes(&self) -> usize {
+        self.replies.replies.pending_bytes()
+    }
+
     /// Sends an item. If the future is cancelled, the item is still sent, before the next one.
     pub fn send(&mut self, item: &C::Item) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
         self.items.send(item)

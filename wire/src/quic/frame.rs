@@ -27,7 +27,7 @@ pub use beam_env::TraceContext;
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
 /// The same for replies, which may hold a term of the maximum size. Only callers accept such frames.
-pub const REPLY_BYTES_MAX: usize = 18 << 20;
+pub const REPLY_BYTES_MAX: usize = 50 << 20;
 
 /// The same for the first frame of a call, if all but [`FRAME_BYTES_MAX`] of it is the text of a query or an update.
 pub(super) const OPEN_BYTES_MAX: usize = TEXT_BYTES_MAX + FRAME_BYTES_MAX;
@@ -251,6 +251,11 @@ impl FrameReader {
         }
         self.buffer.reserve(bytes - self.buffer.len());
         Ok(())
+    }
+
+    /// The bytes that have arrived, and are in no frame that was returned.
+    pub fn pending_bytes(&self) -> usize {
+        self.buffer.len()
     }
 
     /// Whether a long request has begun to arrive.

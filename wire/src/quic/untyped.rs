@@ -117,6 +117,10 @@ impl Replies {
         })
     }
 
+    pub(super) fn pending_bytes(&self) -> usize {
+        self.reader.pending_bytes()
+    }
+
     async fn read(&mut self) -> Result<Option<Bytes>, CallError> {
         loop {
             if let Some(reply) = self.translated.next() {

@@ -1,8 +1,9 @@
 //! The stage that decides who may write the settings and the shapes, and when. Nothing is inserted under the names of the union and of the default graph.
 
+use super::verdict::too_large;
 use super::{PlannedWrite, Sender, Writes};
 use beam_engine::QueryError;
-use beam_wire::command::{Bulk, Command, FactRef, Part, Transact};
+use beam_wire::command::{BULK_FORMAT, Bulk, Command, FactRef, Part, Transact, pieces_max};
 use beam_wire::database::Envelope;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::node::NodeKinds;
@@ -176,7 +177,15 @@ impl Writes {
     pub(crate) async fn note_pieces(&self, planned: &mut PlannedWrite, deadline: Instant) -> Result<(), CallError> {
         let reading = async {
             for entries in planned.parts.iter().filter(|entries| entries.len() > 1) {
+                // Under format 2, views would stop at so many pieces, whatever they hold.
+                if entries.len() > pieces_max(BULK_FORMAT) {
+                    self.format.check_takes_long_facts(planned.epoch).await?;
+                }
                 if let Some((part, _)) = self.read_part(planned.epoch, entries).await? {
+                    part.check_size().map_err(too_large)?;
+                    if part.format() > BULK_FORMAT {
+                        self.format.check_takes_long_facts(planned.epoch).await?;
+                    }
                     let facts = [&part.deletes[..], &part.inserts];
                     planned.settings = planned.settings.max(SettingsWrite::of(&part.terms, &part.known, facts)?);
                     if writes_shapes(&part.terms, &part.known, facts) {

@@ -2,7 +2,7 @@
 
 use beam_fanout::position;
 use beam_remote::view::{Asking, RemoteViews, View, Views};
-use beam_wire::command::{BULK_FORMAT, SPARING_FORMAT, STAMP_FORMAT};
+use beam_wire::command::{BULK_FORMAT, LONG_FACTS_FORMAT, SHORT_FACT_BYTES_MAX, SPARING_FORMAT, STAMP_FORMAT};
 use beam_wire::database::DATABASES_FORMAT;
 use beam_wire::env::Env;
 use beam_wire::message::view::ViewRules;
@@ -62,8 +62,7 @@ impl FormatInForce {
 
     /// Whether it is known that a clear of all graphs leaves the settings and the shapes alone.
     pub async fn spares_system_graphs(&self, epoch: Epoch) -> bool {
-        let known = self.known_of(epoch).and_then(|known| known.format);
-        known >= Some(SPARING_FORMAT) || Box::pin(self.ask(epoch)).await >= Some(SPARING_FORMAT)
+        matches!(self.has(epoch, SPARING_FORMAT).await, Ok(true))
     }
 
     /// Refuses a large transaction unless it is known that all views can apply it.
@@ -85,23 +84,30 @@ impl FormatInForce {
 
     /// Refuses a change of the catalog unless it is known that all views can apply it.
     pub async fn check_has_databases(&self, epoch: Epoch) -> Result<(), CallError> {
-        let format = match self.known_of(epoch).and_then(|known| known.format) {
-            Some(format) if format >= DATABASES_FORMAT => Some(format),
-            _ => self.ask(epoch).await,
-        };
-        match format {
-            Some(DATABASES_FORMAT..) => Ok(()),
-            Some(_) => {
-                let message = format!(
-                    "several databases need command format {DATABASES_FORMAT}: upgrade all nodes, and run \
-                     `beam log upgrade {DATABASES_FORMAT}`. Nothing was changed"
-                );
-                Err(CallError::never(Code::Unsupported, message))
-            }
-            None => {
-                Err(CallError::later(Code::Unavailable, 500, "no view has answered which command format is in force"))
-            }
+        if self.has(epoch, DATABASES_FORMAT).await? {
+            return Ok(());
         }
+        Err(CallError::never(Code::Unsupported, format!("several databases need {}", upgrade_to(DATABASES_FORMAT))))
+    }
+
+    /// Refuses a part with a long fact unless it is known that all views can apply it.
+    pub async fn check_takes_long_facts(&self, epoch: Epoch) -> Result<(), CallError> {
+        if self.has(epoch, LONG_FACTS_FORMAT).await? {
+            return Ok(());
+        }
+        let mib = SHORT_FACT_BYTES_MAX >> 20;
+        let message = format!("a fact of more than {mib} MiB needs {}", upgrade_to(LONG_FACTS_FORMAT));
+        Err(CallError::never(Code::TooLarge, message))
+    }
+
+    /// Whether a format or a newer one is in force. Fails if no view tells.
+    async fn has(&self, epoch: Epoch, wanted: u16) -> Result<bool, CallError> {
+        if self.known_of(epoch).and_then(|known| known.format) >= Some(wanted) {
+            return Ok(true);
+        }
+        let unknown =
+            || CallError::later(Code::Unavailable, 500, "no view has answered which command format is in force");
+        Ok(Box::pin(self.ask(epoch)).await.ok_or_else(unknown)? >= wanted)
     }
 
     /// The first answer of the views of an epoch.
@@ -140,4 +146,9 @@ impl FormatInForce {
     fn known(&self) -> MutexGuard<'_, Option<Known>> {
         self.known.lock().expect("no holder panics")
     }
+}
+
+/// The end of a refusal, after what needs the format.
+fn upgrade_to(format: u16) -> String {
+    format!("command format {format}: upgrade all nodes, and run `beam log upgrade {format}`. Nothing was changed")
 }

@@ -3,10 +3,10 @@
 //! Many facts leave for the log part by part, so they are never in memory all at once. If this node fails before the
 //! last entry, or the transaction has a conflict, its parts expire in the log.
 
-use super::verdict::too_large;
+use super::verdict::{check_triple_terms, too_large};
 use super::{AwaitVerdict, PlannedWrite, SettingsWrite, Writes, own_envelope};
 use beam_engine::Change;
-use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBuilder, Transact};
+use beam_wire::command::{BULK_FORMAT, Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBuilder, Transact};
 use beam_wire::database::{Envelope, bare};
 use beam_wire::env::Size;
 use beam_wire::fact::GraphPattern;
@@ -157,6 +157,9 @@ impl<'a> Parts<'a> {
     async fn send(&mut self) -> Result<(), CallError> {
         let part = std::mem::take(&mut self.builder).build(self.id);
         part.check_size().map_err(too_large)?;
+        if part.format() > BULK_FORMAT {
+            self.writes.format.check_takes_long_facts(self.read.epoch).await?;
+        }
         let bodies = part.into_bodies();
 
         let Parts { writes, id, read, deadline, .. } = *self;
@@ -225,6 +228,7 @@ impl Writes {
         if Envelope::is_on(&joined) {
             return Err(own_envelope());
         }
+        check_triple_terms(&joined)?;
         Ok(match Command::decode_with_ids(&joined) {
             Ok((Command::Part(part), ids)) => Some((part, ids)),
             _ => None,

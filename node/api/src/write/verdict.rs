@@ -2,8 +2,7 @@
 
 use beam_fanout::{Fanout, Question, Tally, Topic};
 use beam_remote::view::Asking;
-use beam_wire::command::TooLarge;
-use beam_wire::command::{Rejection, Verdict};
+use beam_wire::command::{Command, Rejection, TRIPLE_TERMS_MAX, TooLarge, Verdict};
 use beam_wire::message::view::ViewVerdict;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Range, TransactionId, Version};
 use tokio::time::Instant;
@@ -60,6 +59,15 @@ pub(crate) fn judge(at: Version, verdict: Verdict) -> Result<Version, CallError>
 /// A transaction that is too large is not appended: the log could not send it back in one frame.
 pub(crate) fn too_large(error: TooLarge) -> CallError {
     CallError::never(Code::TooLarge, error.to_string())
+}
+
+/// Refuses a body that would take too much memory if it were decoded.
+pub(crate) fn check_triple_terms(body: &[u8]) -> Result<(), CallError> {
+    if Command::has_too_many_triple_terms(body) {
+        let message = format!("the transaction has more than {TRIPLE_TERMS_MAX} triple terms: split it");
+        return Err(CallError::never(Code::TooLarge, message));
+    }
+    Ok(())
 }
 
 /// The transaction was made in one epoch and appended in another. It changed nothing, and can be retried with the same id.

@@ -132,7 +132,7 @@ fn computed_terms_have_a_limit() {
     assert!(call(function("CONCAT"), &[half.clone(), half.clone()], false, &Counter::new()).is_ok());
     too_large("CONCAT", &[half.clone(), half.clone(), text("a")]);
     too_large("ENCODE_FOR_URI", std::slice::from_ref(&half));
-    too_large("UCASE", &[text("ΐ".repeat(3 * MIB))]);
+    too_large("UCASE", &[text("ΐ".repeat(TERM_BYTES_MAX / 6 + 1))]);
     too_large("REPLACE", &[text("aaa"), text("."), half.clone()]);
     too_large("fn:normalize-unicode", &[text("\u{301}".repeat(20_000))]);
 

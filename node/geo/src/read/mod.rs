@@ -19,7 +19,7 @@ use geo::{Coord, Geometry as Shape, GeometryCollection, LineString, Polygon};
 /// How deep collections may be nested. Every function that follows a shape recurses this far.
 pub const DEPTH_MAX: usize = 32;
 
-/// The most points of a geometry, and the most parts. A literal of 16 MiB holds more only if its numbers have one digit.
+/// The most points of a geometry, and the most parts. The longest literal holds more only if its numbers have at most five characters.
 pub const POINTS_MAX: usize = 4_000_000;
 
 /// Reading takes about this many nanoseconds for a byte, apart from the parser of JSON.

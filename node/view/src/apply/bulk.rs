@@ -14,7 +14,7 @@ use super::error::ApplyError;
 use super::facts::{CountChanges, write_counts};
 use super::preparation::{BATCH_PARTS_MAX, Preparation, Prepared};
 use crate::storage::{Clear, StorageError, Unsettled};
-use crate::verdicts::{CommittedBulk, Joined, WrittenFacts, read_part};
+use crate::verdicts::{CommittedBulk, Joined, Reading, WrittenFacts, read_part};
 use beam_wire::env::Size;
 use beam_wire::probe::{Branch, reached};
 use beam_wire::{DatabaseId, LogIndex};
@@ -173,7 +173,9 @@ impl Applier {
             None => bulk.own(step),
             Some(part) => {
                 let entries = &bulk.transaction.parts[part];
-                let Joined::Part(part, ids) = read_part(bulk.transaction.owner.id, entries, &self.store, false)? else {
+                let Joined::Part(part, ids) =
+                    read_part(bulk.transaction.owner.id, entries, &self.store, Reading::ToApply)?
+                else {
                     return Err(StorageError::Damaged(format!("a part of entry {at} is invalid")).into());
                 };
                 WrittenFacts::of_part(part, ids)

@@ -258,7 +258,7 @@ impl VerdictState {
                 if let Some(verdict) = self.refusal(index, rules, &bulk.transact, &target) {
                     return Ok(Judged::Refused(verdict));
                 }
-                match self.staged.complete(target.owner(bulk.transact.id), &bulk, stored, has_limits)? {
+                match self.staged.complete(target.owner(bulk.transact.id), &bulk, stored, in_force)? {
                     Completeness::Missing => rejected(Rejection::PartMissing),
                     Completeness::Invalid => rejected(Rejection::Malformed),
                     Completeness::TooLarge if has_limits => rejected(Rejection::Malformed),

@@ -2,7 +2,7 @@
 
 use super::parts::Owner;
 use crate::storage::{ClearedGraphs, StorageError};
-use beam_wire::command::{AccessPath, FactRef, JOINED_BYTES_MAX, LIMITS_FORMAT, NewEpoch, Part, Verdict};
+use beam_wire::command::{AccessPath, BULK_FORMAT, FactRef, LIMITS_FORMAT, NewEpoch, Part, Verdict};
 use beam_wire::{DatabaseId, Fact, LogIndex, Point, Term, TermId};
 use std::collections::BTreeSet;
 
@@ -128,7 +128,7 @@ pub enum JudgeError {
     #[error(
         "it commits a transaction with a part of more than {} MiB, which no client of Beam writes. Command format \
          {LIMITS_FORMAT} rejects such entries",
-        JOINED_BYTES_MAX >> 20
+        super::parts::joined_bytes_max(BULK_FORMAT) >> 20
     )]
     PartTooLarge,
     /// It commits parts whose bodies must be read from the log again.

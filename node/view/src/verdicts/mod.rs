@@ -43,7 +43,7 @@ mod write_history;
 
 pub(crate) use judge::VerdictState;
 pub(crate) use judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
-pub(crate) use parts::{Joined, Owner, StoredParts, read_part};
+pub(crate) use parts::{Joined, Owner, Reading, StoredParts, read_part};
 pub(crate) use timeline::Timeline;
 pub(crate) use write_history::{SlotSet, WriteHistory};
 

@@ -4,8 +4,9 @@
 //! A body for which the disk has no room is [evicted](super::evict).
 
 use crate::storage::StorageError;
-use beam_wire::command::{BULK_FORMAT, Bulk, Command, JOINED_BYTES_MAX, Part};
+use beam_wire::command::{BULK_FORMAT, Bulk, Command, LIMITS_FORMAT, LONG_FACTS_FORMAT, Part, pieces_max};
 use beam_wire::database::Envelope;
+use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::{DatabaseId, LogIndex, SetHash, TermId, TransactionId, codec};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,13 +128,13 @@ impl StagedParts {
     }
 
     /// Whether all parts of a transaction are here and complete. Pieces are read and put together, because only then it shows
-    /// whether they are a valid part. `has_limits` as in [`read_part`].
+    /// whether they are a valid part.
     pub fn complete(
         &self,
         owner: Owner,
         bulk: &Bulk,
         stored: &dyn StoredParts,
-        has_limits: bool,
+        in_force: u16,
     ) -> Result<Completeness, StorageError> {
         let is_evicted = |at: &LogIndex| self.parts.get(&(owner, *at)).is_some_and(StagedPart::is_evicted);
         let evicted: BTreeSet<LogIndex> = bulk.entries().filter(is_evicted).collect();
@@ -149,7 +150,7 @@ impl StagedParts {
             if entries.iter().any(is_evicted) {
                 return Ok(Completeness::Evicted(evicted));
             }
-            match read_part(owner.id, entries, stored, has_limits)? {
+            match read_part(owner.id, entries, stored, Reading::ToJudge { in_force })? {
                 Joined::Part(..) => {}
                 Joined::Invalid => return Ok(Completeness::Invalid),
                 Joined::TooLarge => return Ok(Completeness::TooLarge),
@@ -214,7 +215,7 @@ pub enum Completeness {
     Missing,
     /// Some pieces do not form a valid part.
     Invalid,
-    /// Some pieces exceed [`JOINED_BYTES_MAX`].
+    /// Some pieces exceed [`joined_bytes_max`].
     TooLarge,
     /// The bodies of these entries are needed, and were evicted.
     Evicted(BTreeSet<LogIndex>),
@@ -226,18 +227,37 @@ pub enum Joined {
     Part(Part, Vec<TermId>),
     /// No valid part of the transaction.
     Invalid,
-    /// More than [`JOINED_BYTES_MAX`]. The rest was not read.
+    /// More than [`joined_bytes_max`]. The rest was not read.
     TooLarge,
 }
 
-/// Reads a part from one entry, or from those of its pieces. With `has_limits`, pieces are invalid if api nodes would refuse their
-/// part: they cannot look into pieces.
+/// Why a part is read.
+#[derive(Clone, Copy)]
+pub enum Reading {
+    /// The command format in force decides which pieces are valid.
+    ToJudge { in_force: u16 },
+    /// The part was committed, so it keeps the rules of some format.
+    ToApply,
+}
+
+/// The most bytes that the pieces of one part may have together while a format is in force.
+pub fn joined_bytes_max(format: u16) -> usize {
+    pieces_max(format) * BODY_BYTES_MAX
+}
+
+/// Reads a part from one entry, or from those of its pieces. From [`LIMITS_FORMAT`] on, pieces are invalid if their part exceeds a
+/// limit for which api nodes would refuse it as one entry.
 pub fn read_part(
     id: TransactionId,
     entries: &[LogIndex],
     stored: &dyn StoredParts,
-    has_limits: bool,
+    reading: Reading,
 ) -> Result<Joined, StorageError> {
+    let (in_force, has_limits) = match reading {
+        Reading::ToJudge { in_force } => (in_force, in_force >= LIMITS_FORMAT),
+        Reading::ToApply => (LONG_FACTS_FORMAT, false),
+    };
+
     let mut pieces = Vec::new();
     for at in entries {
         let body = stored.part(*at)?.filter(|body| !StagedPart::is_stub(body));
@@ -246,21 +266,66 @@ pub fn read_part(
             Ok((Command::Part(part), ids)) if entries.len() == 1 && part.id == id => {
                 return Ok(Joined::Part(part, ids));
             }
-            Ok((Command::Piece(piece), _)) if pieces.len() + piece.bytes.len() > JOINED_BYTES_MAX => {
+            Ok((Command::Piece(piece), _)) if pieces.len() + piece.bytes.len() > joined_bytes_max(in_force) => {
                 return Ok(Joined::TooLarge);
             }
             Ok((Command::Piece(piece), _)) => pieces.extend_from_slice(&piece.bytes),
             _ => return Ok(Joined::Invalid),
         }
     }
-    // Parts are written in format 2. To an older program a newer one is invalid, so it must be to this one.
-    let is_newer = Command::format_of(&pieces).is_ok_and(|format| format > BULK_FORMAT);
-    if is_newer || has_limits && Command::has_too_many_triple_terms(&pieces) {
+
+    // To a program without long facts, every part of a format above 2 is invalid. So it must be to this one, while such programs run.
+    let newest = if in_force < LONG_FACTS_FORMAT { BULK_FORMAT } else { LONG_FACTS_FORMAT };
+    let Some(format) = Command::format_of(&pieces).ok().filter(|format| *format <= newest) else {
+        return Ok(Joined::Invalid);
+    };
+    if Envelope::is_on(&pieces) || has_limits && Command::has_too_many_triple_terms(&pieces) {
         return Ok(Joined::Invalid);
     }
+    let exceeds_limits = |part: &Part| part.check_size().is_err() || part.format() != format;
     match Command::decode_with_ids(&pieces) {
-        Ok((Command::Part(part), _)) if has_limits && part.check_size().is_err() => Ok(Joined::Invalid),
+        Ok((Command::Part(part), _)) if has_limits && exceeds_limits(&part) => Ok(Joined::Invalid),
         Ok((Command::Part(part), ids)) if part.id == id => Ok(Joined::Part(part, ids)),
         _ => Ok(Joined::Invalid),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::Term;
+    use beam_wire::command::{PartBuilder, Piece, SHORT_FACT_BYTES_MAX};
+
+    const ID: TransactionId = TransactionId { born: LogIndex(1), random: 2 };
+
+    impl StoredParts for Vec<Bytes> {
+        fn part(&self, at: LogIndex) -> Result<Option<Bytes>, StorageError> {
+            Ok(self.get(at.0 as usize).cloned())
+        }
+    }
+
+    fn part_with(text_bytes: usize) -> Part {
+        let (mut part, iri) = (PartBuilder::new(), Term::Iri("x:a".into()));
+        part.add_terms(true, &[iri.clone(), iri, Term::string("x".repeat(text_bytes))], None).unwrap();
+        part.build(ID)
+    }
+
+    /// Whether some entries hold a valid part under the formats 2, 3 and 4.
+    fn validity(bodies: Vec<Bytes>) -> [bool; 3] {
+        let entries = Vec::from_iter((0..bodies.len() as u64).map(LogIndex));
+        let read = |in_force| read_part(ID, &entries, &bodies, Reading::ToJudge { in_force }).unwrap();
+        [2, 3, 4].map(|in_force| matches!(read(in_force), Joined::Part(..)))
+    }
+
+    #[test]
+    fn pieces_that_an_earlier_program_rejects_are_rejected_while_it_may_run() {
+        let as_piece = |bytes| vec![Command::Piece(Piece { id: ID, bytes }).encode()];
+        let long = part_with(SHORT_FACT_BYTES_MAX);
+        assert_eq!(validity(long.clone().into_bodies()), [false, false, true]);
+        assert_eq!(validity(as_piece(Command::Part(long).encode())), [true, false, false], "it is in format 2");
+
+        let short = Command::Part(part_with(100)).encode();
+        assert_eq!(validity(as_piece(short.clone())), [true; 3]);
+        assert_eq!(validity(as_piece(Envelope::In(DatabaseId(7)).put_on(&short))), [false; 3]);
     }
 }

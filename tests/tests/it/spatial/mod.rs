@@ -2,6 +2,7 @@
 //!
 //! Each stage of a story runs only a share of its queries. With `BEAM_SEEDS=1`, each runs all of them, which takes a minute.
 
+mod border;
 mod generated;
 mod isolation;
 mod relations;

@@ -4,6 +4,7 @@
 //! [`replace`] shows that replacing a graph touches only the facts that it changes.
 
 mod clears;
+mod long_facts;
 mod replace;
 mod routes;
 mod rules;

@@ -51,7 +51,8 @@ impl Setup {
     }
 }
 
-fn shrink(topology: &mut Topology, partitions: u32) {
+/// Keeps the nodes of a [`Setup`].
+pub fn shrink(topology: &mut Topology, partitions: u32) {
     let kept = &["api-va", "view-va-1a", "view-va-2a"][..=partitions as usize];
     topology.verdicts.slots_log2 = 16;
     topology.nodes.retain(|node| node.has_role(Role::Log) || kept.contains(&node.name.as_str()));

@@ -4,8 +4,8 @@
 //! integers in little endian. A [`Stamp`] and an [`Envelope`] may come before it. Sizes are checked before memory is allocated.
 
 use super::{
-    BULK_FORMAT, Bulk, CLEARS_MAX, Command, FACTS_MAX, FORMAT, FactRef, Genesis, PARTS_MAX, Part, READS_MAX,
-    SLOTS_LOG2, Stamp, TERMS_MAX, Transact,
+    BULK_FORMAT, Bulk, CLEARS_MAX, Command, FACTS_MAX, FORMAT, FactRef, Genesis, LONG_FACTS_FORMAT, PARTS_MAX, Part,
+    READS_MAX, SLOTS_LOG2, Stamp, TERMS_MAX, Transact,
 };
 use crate::codec;
 use crate::database::{Envelope, bare};
@@ -21,8 +21,10 @@ use std::marker::PhantomData;
 
 /// The maximum size of a command of format 1, in bytes before compression.
 pub(super) const COMMAND_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// The same from format 2 on: a part may hold one fact of the maximum size.
-const PART_BYTES_MAX: usize = COMMAND_BYTES_MAX + 1024 * 1024;
+/// The same in formats 2 and 3: a part may hold one fact of 16 MiB beside others.
+const PART_BYTES_MAX: usize = 17 * 1024 * 1024;
+/// The same from format 4 on, for a fact of 48 MiB.
+const LONG_PART_BYTES_MAX: usize = 49 * 1024 * 1024;
 /// Smaller commands are not compressed: there is nothing to gain.
 const COMPRESS_BYTES_MIN: usize = 256;
 const HEADER_BYTES: usize = 3;
@@ -161,7 +163,11 @@ pub(super) fn unpack(body: &[u8]) -> Result<Cow<'_, [u8]>, CommandError> {
 }
 
 fn bytes_max(format: u16) -> usize {
-    if format < BULK_FORMAT { COMMAND_BYTES_MAX } else { PART_BYTES_MAX }
+    match format {
+        ..BULK_FORMAT => COMMAND_BYTES_MAX,
+        BULK_FORMAT..LONG_FACTS_FORMAT => PART_BYTES_MAX,
+        LONG_FACTS_FORMAT.. => LONG_PART_BYTES_MAX,
+    }
 }
 
 fn decompress(content: &[u8], max: usize) -> Result<Vec<u8>, CommandError> {

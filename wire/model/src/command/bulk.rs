@@ -3,12 +3,12 @@
 //! A [`Part`] changes nothing until a [`Bulk`] names its entry. Parts that are never named expire with the id of their transaction,
 //! as the log grows.
 
-use super::{Command, FactRef, Transact, body};
-use crate::BODY_BYTES_MAX;
+use super::{BULK_FORMAT, Command, FactRef, LONG_FACTS_FORMAT, Transact, body};
 use crate::fact::{Fact, GraphPattern};
 use crate::ids::{LogIndex, TransactionId};
 use crate::settings::{ALLOW_WARNINGS, SHAPES_GRAPH};
 use crate::term::{Term, TermError, TermId};
+use crate::{BODY_BYTES_MAX, codec};
 use bytes::Bytes;
 use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,13 @@ use std::hash::BuildHasher;
 pub const PARTS_MAX: usize = 1 << 16;
 
 /// The maximum number of pieces of one part: enough for a part with one fact of the maximum size, if it does not compress.
-pub const PIECES_MAX: usize = 20;
+pub const PIECES_MAX: usize = 56;
+
+/// The maximum number of pieces of one part while a format is in force.
+#[doc(hidden)]
+pub fn pieces_max(format: u16) -> usize {
+    if format < LONG_FACTS_FORMAT { 20 } else { PIECES_MAX }
+}
 
 /// The maximum size of all pieces of one part together, in bytes.
 pub const JOINED_BYTES_MAX: usize = PIECES_MAX * BODY_BYTES_MAX;
@@ -215,16 +221,16 @@ impl Part {
 impl Part {
     /// The bodies of its entries: one, or several pieces if it is too large for an entry.
     ///
-    /// A part that names the shapes graph is always in pieces. An api node reads those back before the commit, and so
-    /// learns that the shapes change.
+    /// A part that names the shapes graph, or has a long fact, is always in pieces. An api node reads those back before the
+    /// commit, and so learns that the shapes change, or that the part needs a later format.
     pub fn into_bodies(self) -> Vec<Bytes> {
-        let id = self.id;
+        let (id, format) = (self.id, self.format());
         let has_shapes = self
             .terms
             .iter()
             .any(|term| matches!(term, Term::Iri(iri) if iri == SHAPES_GRAPH || iri == ALLOW_WARNINGS));
-        let mut body = Command::Part(self).encode();
-        if body.len() <= BODY_BYTES_MAX && !has_shapes {
+        let mut body = body::pack(format, codec::encode(&Command::Part(self)));
+        if body.len() <= BODY_BYTES_MAX && !has_shapes && format == BULK_FORMAT {
             return vec![body];
         }
         let piece_bytes = (body.len() - 1).min(BODY_BYTES_MAX - PIECE_BYTES);

@@ -17,8 +17,8 @@ mod stamp;
 pub use access::AccessPath;
 pub use body::CommandError;
 pub use builder::Builder;
-pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece};
-pub use size::{FACT_BYTES_MAX, TooLarge};
+pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max};
+pub use size::{FACT_BYTES_MAX, SHORT_FACT_BYTES_MAX, TooLarge};
 pub use stamp::{Fence, Stamp, Writer};
 
 use crate::fact::Fact;
@@ -33,7 +33,7 @@ pub const FORMAT: u16 = 4;
 pub const BULK_FORMAT: u16 = 2;
 
 /// From this format on, views reject a command with more than [`TRIPLE_TERMS_MAX`] triple terms, and pieces that exceed
-/// [`JOINED_BYTES_MAX`] or the limits of a part.
+/// the room of [`pieces_max`] entries or the limits of a part.
 pub const LIMITS_FORMAT: u16 = 3;
 
 /// The format in which a transaction may have a [`Stamp`].
@@ -43,6 +43,10 @@ pub const STAMP_FORMAT: u16 = 3;
 /// graphs of the settings and the shapes. Only a clear that names them deletes their facts. It adds no encoding.
 #[doc(hidden)]
 pub const SPARING_FORMAT: u16 = 4;
+
+/// The format of a [`Part`] with a fact of more than [`SHORT_FACT_BYTES_MAX`]. Such a part is always in pieces.
+#[doc(hidden)]
+pub const LONG_FACTS_FORMAT: u16 = 4;
 
 /// The body of an *erasure*: a view that applies this entry gives up its history, and removes it from its disk.
 ///

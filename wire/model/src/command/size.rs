@@ -3,15 +3,21 @@
 //! They are checked before an append. Views check only those of [`LIMITS_FORMAT`](super::LIMITS_FORMAT).
 
 use super::{
-    Builder, Bulk, Command, FACTS_MAX, FactRef, PIECES_MAX, Part, Piece, TERMS_MAX, TRIPLE_TERMS_MAX, Transact, body,
+    BULK_FORMAT, Builder, Bulk, Command, FACTS_MAX, FactRef, LONG_FACTS_FORMAT, PIECES_MAX, Part, Piece, TERMS_MAX,
+    TRIPLE_TERMS_MAX, Transact, body,
 };
 use crate::BODY_BYTES_MAX;
 use crate::term::Term;
 use bytes::Bytes;
 
-/// The maximum size of the terms of one fact, in bytes before compression: a literal of 16 MiB, and what is around it. It keeps replies
+/// The maximum size of the terms of one fact, in bytes before compression: a literal of 48 MiB, and what is around it. It keeps replies
 /// below the limit of a reply.
-pub const FACT_BYTES_MAX: usize = (16 << 20) + (64 << 10);
+pub const FACT_BYTES_MAX: usize = (48 << 20) + (64 << 10);
+
+/// A larger fact is *long*. Only a part of [`LONG_FACTS_FORMAT`] can hold it.
+pub const SHORT_FACT_BYTES_MAX: usize = (16 << 20) + (64 << 10);
+
+const OUTSIDE_OF_PARTS: &str = "bytes of a fact outside of a part";
 
 /// A transaction exceeds a size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,7 +40,11 @@ impl TooLarge {
 }
 
 fn advice(what: &str) -> &'static str {
-    if what.contains(" in one ") { "" } else { "; split it into smaller transactions" }
+    match what {
+        OUTSIDE_OF_PARTS => "; write it in a part of a large transaction",
+        _ if what.contains(" in one ") => "",
+        _ => "; split it into smaller transactions",
+    }
 }
 
 fn within(what: &'static str, count: usize, max: usize) -> Result<(), TooLarge> {
@@ -64,17 +74,24 @@ impl Transact {
         within("deleted facts", self.deletes.len(), FACTS_MAX)?;
         within("inserted facts", self.inserts.len(), FACTS_MAX)?;
         within("terms", self.terms.len(), TERMS_MAX)?;
-        check_terms(&self.terms, &self.inserts)
+        let longest = check_terms(&self.terms, &self.inserts)?;
+        within(OUTSIDE_OF_PARTS, longest, SHORT_FACT_BYTES_MAX)
     }
 }
 
 impl Part {
+    /// The oldest format that has room for its facts.
+    pub fn format(&self) -> u16 {
+        let is_short = longest_bytes(&self.terms, &self.inserts).iter().all(|bytes| *bytes <= SHORT_FACT_BYTES_MAX);
+        if is_short { BULK_FORMAT } else { LONG_FACTS_FORMAT }
+    }
+
     /// Checks the size of each term and inserted fact.
     ///
     /// # Errors
     /// If the part exceeds one of these limits.
     pub fn check_size(&self) -> Result<(), TooLarge> {
-        check_terms(&self.terms, &self.inserts)
+        check_terms(&self.terms, &self.inserts).map(drop)
     }
 }
 
@@ -106,21 +123,27 @@ fn triple_terms(term: &Term) -> usize {
     }
 }
 
-fn check_terms(terms: &[Term], inserts: &[FactRef]) -> Result<(), TooLarge> {
+/// Returns the size of the longest term or inserted fact.
+fn check_terms(terms: &[Term], inserts: &[FactRef]) -> Result<usize, TooLarge> {
     within("triple terms", terms.iter().map(triple_terms).sum(), TRIPLE_TERMS_MAX)?;
-    let bytes: Vec<usize> = terms.iter().map(Builder::bytes_of_term).collect();
-    let of = |number: u32| bytes.get(number as usize).copied().unwrap_or_default();
-    for fact in inserts {
-        let all = of(fact.subject) + of(fact.predicate) + of(fact.object) + fact.graph.map_or(0, of);
-        within("bytes in one fact", all, FACT_BYTES_MAX)?;
-    }
-    // Views also store the terms of deleted facts.
-    bytes.iter().try_for_each(|bytes| within("bytes in one term", *bytes, FACT_BYTES_MAX))
+    let [fact, term] = longest_bytes(terms, inserts);
+    within("bytes in one fact", fact, FACT_BYTES_MAX)?;
+    within("bytes in one term", term, FACT_BYTES_MAX)?;
+    Ok(fact.max(term))
+}
+
+/// The sizes of the longest inserted fact and of the longest term. Views also store the terms of deleted facts.
+fn longest_bytes(terms: &[Term], inserts: &[FactRef]) -> [usize; 2] {
+    let of_terms: Vec<usize> = terms.iter().map(Builder::bytes_of_term).collect();
+    let of = |number: u32| of_terms.get(number as usize).copied().unwrap_or_default();
+    let of_fact = |fact: &FactRef| of(fact.subject) + of(fact.predicate) + of(fact.object) + fact.graph.map_or(0, of);
+    [inserts.iter().map(of_fact).max(), of_terms.iter().copied().max()].map(Option::unwrap_or_default)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::command::PartBuilder;
     use crate::ids::{Epoch, LogIndex, TransactionId};
 
     fn of(objects: impl IntoIterator<Item = String>) -> Transact {
@@ -140,7 +163,8 @@ mod tests {
     #[test]
     fn limits_apply_before_compression() {
         let long = |bytes: usize| "x".repeat(bytes);
-        assert!(of([long(FACT_BYTES_MAX - 100)]).check_size().is_ok());
+        assert!(of([long(SHORT_FACT_BYTES_MAX - 100)]).check_size().is_ok());
+        assert!(of([long(SHORT_FACT_BYTES_MAX)]).check_size().unwrap_err().can_be_split());
         assert_eq!(exceeded(of([long(FACT_BYTES_MAX)])), "bytes in one fact");
         let many = |count: usize| of((0..count).map(|i| format!("{i}{}", long(1 << 19))));
         assert!(many(31).into_body().is_ok());
@@ -150,19 +174,17 @@ mod tests {
     /// Each of its terms fits into a reply, but the whole fact does not.
     #[test]
     fn a_fact_that_is_too_large_to_insert_can_be_deleted() {
-        let (long, iri) = ("x".repeat(FACT_BYTES_MAX - 100), |text: &str| Term::Iri(text.into()));
+        let (long, iri) = ("x".repeat(FACT_BYTES_MAX / 2), |text: &str| Term::Iri(text.into()));
         let fact = [iri(&format!("x:{long}")), iri("x:p"), Term::string(long)];
-        let build = |facts: Builder| {
-            facts.build(Epoch(1), TransactionId::new(LogIndex(1), 2), LogIndex(1), Vec::new()).check_size()
+        let check = |is_insert, fact: &[Term; 3]| {
+            let mut part = PartBuilder::new();
+            part.add_terms(is_insert, fact, None).unwrap();
+            part.build(TransactionId::new(LogIndex(1), 2)).check_size().map_err(|error| error.what)
         };
-        let (mut deletes, mut inserts) = (Builder::new(), Builder::new());
-        deletes.delete(fact.clone(), None).unwrap();
-        inserts.insert(fact, None).unwrap();
-        assert!(build(deletes).is_ok());
-        assert_eq!(build(inserts).unwrap_err().what, "bytes in one fact");
-        let mut too_long = Builder::new();
-        too_long.delete([iri("x:s"), iri("x:p"), Term::string("x".repeat(FACT_BYTES_MAX))], None).unwrap();
-        assert_eq!(build(too_long).unwrap_err().what, "bytes in one term");
+        assert_eq!(check(false, &fact), Ok(()));
+        assert_eq!(check(true, &fact), Err("bytes in one fact"));
+        let too_long = [iri("x:s"), iri("x:p"), Term::string("x".repeat(FACT_BYTES_MAX))];
+        assert_eq!(check(false, &too_long), Err("bytes in one term"));
     }
 
     #[test]

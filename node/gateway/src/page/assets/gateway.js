@@ -34,7 +34,7 @@ import { askForToken, token } from "./token.js";
 
 /** Of one response: some 30,000 rows of three IRIs, which parse without a noticeable pause. */
 export const READ_MIB_MAX = 8;
-/** Of a response that may have geometries: some 300,000 points with their IRIs, or a few of the longest literals. */
+/** Of a response that may have geometries: some 300,000 points with their IRIs, or one of the longest literals. */
 export const GEOMETRY_MIB_MAX = 64;
 
 const QUERY = "application/sparql-query";
