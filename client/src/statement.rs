@@ -183,7 +183,7 @@ impl Statement {
 
 /// Whether a text seems to have SERVICE or LOAD. In a string or a comment, that costs only the hedging of its request.
 pub(crate) fn may_call_out(sparql: &str) -> bool {
-    let is_in_name = |byte: &u8| byte.is_ascii_alphabetic() || b":/_-".contains(byte);
+    let is_in_name = |byte: &u8| byte.is_ascii_alphabetic() || matches!(byte, b':' | b'/' | b'_' | b'-');
     let bytes = sparql.as_bytes();
     let mut start = 0;
     bytes.split(|byte| !is_in_name(byte)).any(|word| {
