@@ -42,7 +42,7 @@ pub struct Memory(Arc<Shared>);
 
 struct Shared {
     limit: u64,
-    /// Half of it is for resident pages of terms, and half for their cache.
+    /// The memory for decoded terms: half for resident pages, and half for the cache.
     text_bytes_max: u64,
     resident: AtomicU64,
     resident_texts: AtomicU64,

@@ -39,7 +39,7 @@ const PAGE_BYTES_MAX: u64 = 256 << 20;
 /// The terms for whose memory the processor waits at once.
 const TERMS_TOGETHER: usize = 32;
 
-/// Fewer terms are read together once their pages have so many bytes. No query pays for them, and its read may end at the first.
+/// A group of terms ends once its pages have so many bytes. No query counts that memory, and a read may stop at its first term.
 const BYTES_TOGETHER: usize = 1 << 20;
 
 thread_local! {
@@ -260,7 +260,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Reads the terms of the first of some ids, and returns for how many.
+    /// Reads the terms of some ids until their pages exceed [`BYTES_TOGETHER`]. Returns how many ids that has covered.
     fn terms_of_cached_pages(&self, locals: &[u32], each: &mut Each<'_>) -> Result<(usize, ControlFlow<()>)> {
         // In loops without branches, the processor loads many things at once: the slots of the pages, then what each step needs.
         let numbers = self.index.texts.pages_of(locals);

@@ -128,8 +128,8 @@ impl Story {
         self.cluster.start_node(&name(node)).await
     }
 
-    /// Writes a transaction whose pieces are too large to be joined under a format to the log itself, as an older api node would.
-    /// Returns its version.
+    /// Appends a transaction directly to the log, as an older api node would, and returns its version. Its pieces together
+    /// exceed the limit of a format.
     async fn append_oversized(&self, after: Version, format: u16) -> Result<Version> {
         let (id, deadline) = (TransactionId::new(after.index, 1), self.cluster.env().now() + PATIENCE);
         let count = pieces_max(format) * BODY_BYTES_MAX / OVERSIZED_BYTES + 1;
@@ -139,10 +139,10 @@ impl Story {
     }
 }
 
-/// Two such pieces just exceed the limit of the formats 2 and 3.
+/// The size of an oversized piece. Two of them just exceed what the formats 2 and 3 allow for one part.
 const OVERSIZED_BYTES: usize = 18_432_000 / 2 + 1;
 
-/// It compresses to some 40 KB.
+/// A piece that is too large for an entry before compression. Its zeros compress to some 40 KB, so the log takes it.
 fn oversized_piece(id: TransactionId) -> Bytes {
     Command::Piece(Piece { id, bytes: vec![0; OVERSIZED_BYTES].into() }).encode()
 }

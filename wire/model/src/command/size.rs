@@ -14,7 +14,7 @@ use bytes::Bytes;
 /// below the limit of a reply.
 pub const FACT_BYTES_MAX: usize = (48 << 20) + (64 << 10);
 
-/// A larger fact is *long*. Only a part of [`LONG_FACTS_FORMAT`] can hold it.
+/// The maximum size of a fact outside of a part of [`LONG_FACTS_FORMAT`], in bytes. A larger fact is *long*.
 pub const SHORT_FACT_BYTES_MAX: usize = (16 << 20) + (64 << 10);
 
 const OUTSIDE_OF_PARTS: &str = "bytes of a fact outside of a part";
