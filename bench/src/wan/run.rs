@@ -1,4 +1,4 @@
-//! The document of a run: `--json` prints it, and `--against` reads it. docs/deploy/wan.md describes its keys.
+//! The document of a run: `--json` prints it, and `--against` reads it. Its keys are in docs/internals/benchmarks.md.
 
 use super::against::Comparison;
 use super::cuts::Call;

@@ -50,7 +50,7 @@ pub fn page(run: &Run) -> String {
          <title>Beam over a WAN: {profile}</title><style>{STYLE}</style></head><body><main>\
          <h1>Beam over a WAN: {profile}</h1><p class=\"soft\">{}</p>{sections}<footer>{}</footer></main></body></html>\n",
         introduction(run),
-        "Ratios hold on other machines, absolute times less so. The keys of the JSON document are in docs/deploy/wan.md.",
+        "Ratios hold on other machines, absolute times less so. The JSON keys are in docs/internals/benchmarks.md.",
     )
 }
 
