@@ -132,7 +132,7 @@ enum Command {
     Database(database::Args),
     /// Show and change the settings: the default graph, inference, and prefixes
     Config(config::Args),
-    /// Add, list and drop indexes for full-text search
+    /// Add, list and drop indexes for text search and spatial queries
     Index(index::Args),
     /// Check the data against SHACL shapes; exits with 1 if it does not conform
     Validate(validate::Args),
