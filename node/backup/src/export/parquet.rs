@@ -1,7 +1,7 @@
 //! Writes facts as a directory of Parquet files, with one row for each fact, for engines that speak SQL.
 //!
 //! Several writers fill the directory at once, each with files of its own. The directory gets its name when it is
-//! complete. `docs/data/export.md` describes the columns.
+//! complete. `docs/data/load.md` describes the columns.
 
 use super::FactWriter;
 use super::output::directory_of;
