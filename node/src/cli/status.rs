@@ -212,7 +212,8 @@ fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], coun
     for Spare { node, holds, .. } in health.spares.iter().filter(|spare| !spare.holds.is_empty() && !spare.is_needed) {
         let holds = describe(holds);
         println!(
-            "spare {node} holds partition {holds}, which no longer needs it: to free it, see docs/deploy/witnesses.md#spares"
+            "spare {node} holds partition {holds}, which no longer needs it: to free it, \
+             see docs/operate/datacenters.md#spares"
         );
     }
     let recent = status.recent.map_or("none yet".to_owned(), |version| version.to_string());
