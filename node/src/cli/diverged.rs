@@ -186,7 +186,7 @@ fn explain(error: ClientError, fork: Version) -> anyhow::Error {
     anyhow!(
         "the sites have diverged after version {fork}, which the history of this site no longer has. Read that version \
          from the backup with `beam serve --follow URL --to {fork}` in an empty directory, and compare the exports of \
-         both: docs/recover/fail-over.md has the commands, under \"If the fork is older than the history\""
+         both: docs/recover/restore.md has the commands, under \"If the fork is older than the history\""
     )
 }
 

@@ -1,4 +1,4 @@
-//! Runs the commands of docs/recover/fail-over.md, which it reads from that page.
+//! Runs the commands of docs/recover/restore.md, which it reads from that page.
 
 use crate::{BEAM, Site};
 use beam_client::SHAPES_GRAPH;
@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-const PAGE: &str = include_str!("../../../docs/recover/fail-over.md");
+const PAGE: &str = include_str!("../../../docs/recover/restore.md");
 const PATCH: &str = "diverged.rdfp";
 
 #[test]

@@ -194,7 +194,7 @@ fn refuse_and_reject_oversized_pieces(format: u16) {
     });
 }
 
-/// The procedure of docs/recover/containment.md.
+/// The procedure of docs/recover/recovery.md.
 #[test]
 fn an_entry_that_stops_all_views_is_named_and_left_behind_by_a_restore() {
     with_large_stack(|| {

@@ -20,7 +20,7 @@ pub enum ContinuousError {
     /// The bucket has no backup.
     #[error(
         "{url} has no continuous backup: check the URL. `beam backup DIR` writes a single copy, and `beam backup file:///DIR` \
-         a continuous one. If its objects were deleted, see docs/recover/object-stores.md"
+         a continuous one. If its objects were deleted, see docs/recover/backup.md"
     )]
     Empty {
         /// Its URL.

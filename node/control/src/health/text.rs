@@ -334,7 +334,7 @@ impl fmt::Display for Remedy {
             Remedy::PassEntry { nodes, index } => write!(
                 f,
                 "install a release that can apply entry {index} on {}; if there is none, restore the version before it\n\
-                 see \"An entry that views cannot apply\" in docs/recover/containment.md",
+                 see \"An entry that views cannot apply\" in docs/recover/recovery.md",
                 list(nodes, "and")
             ),
             Remedy::AwaitElection => write!(
