@@ -24,8 +24,11 @@ impl SetHash {
         SetHash::from(*hash_parts(first, parts).as_bytes())
     }
 
-    /// The hash of a set whose one member is a pair of numbers. It takes a few nanoseconds, for sets that change too often for
-    /// [`SetHash::of`]. Two different pairs have the same hash with a probability of 2⁻⁶⁴.
+    /// The hash of a set whose one member is a pair of numbers. It takes a few nanoseconds, for sets that change too
+    /// often for [`SetHash::of`]. Two different pairs have the same hash with a probability of 2⁻⁶⁴.
+    ///
+    /// With `mix` as the finalizer of SplitMix64 and g = `0x9e3779b97f4a7c15`, lane n (from 1) is
+    /// `mix((mix(a + g) ^ b) + n * g)`.
     #[inline]
     pub fn of_pair(a: u64, b: u64) -> SetHash {
         let both = mix(a.wrapping_add(GOLDEN)) ^ b;

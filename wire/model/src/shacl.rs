@@ -162,6 +162,8 @@ pub fn shown(term: &Term) -> String {
 }
 
 /// Why a write was refused by the shapes of the database.
+///
+/// An error with the code `Rejected` carries this value in its last line: `report: `, and then the postcard in Base64.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
     /// The first results.

@@ -67,6 +67,9 @@ impl BackupStatus {
 }
 
 /// The continuous backups of a cluster.
+///
+/// A standby reports the backup that it follows. Then `archived` is the version of its views, both ends of `restorable`
+/// are the time up to which that version has all writes, and `lag` is the time since then.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backups {
     /// By URL.

@@ -23,6 +23,8 @@ pub fn nodes_lost(nodes: &[Name]) -> CallError {
 }
 
 /// Asks a client whether its request may run on a further node. Also reports the nodes that were lost under it.
+///
+/// A client that answers `UnknownKind` grants all claims.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientClaim {
     /// From the header of the client's call.
@@ -48,7 +50,10 @@ pub enum ClaimReply {
 
 call!(ClientClaim -> ClaimReply);
 
-/// Announces a request that another api node has received before. The reply shows that this node is alive before it gets the text.
+/// Announces a request that another api node has received before. The reply shows that this node is alive before it
+/// gets the text.
+///
+/// The header of the call has the trace id of the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiRetry {
     /// Nodes to ask what became of the request; [`NODES_MAX`] and their api nodes at most.
@@ -89,6 +94,8 @@ pub enum Involvement {
 call!(NodeRequest -> Involvement);
 
 /// Asks an api node why a request has no answer yet, shortly before its deadline.
+///
+/// The header of the call has the trace id of the request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiProgress;
 
@@ -104,7 +111,8 @@ call!(ApiProgress -> ApiProgressReply);
 /// Identifies the text of a query or an update.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueryText {
-    /// A hash of the whole text, and of the dataset, the rights and the options with which it runs.
+    /// The XXH3-64 of the whole text. That hash seeds further ones over the database, the dataset, the rights and the
+    /// options of the request, if it has any. The upper 32 bits are set for Beam's own statements.
     pub fingerprint: u64,
     /// The beginning of the text.
     pub beginning: String,
@@ -123,7 +131,11 @@ pub struct ViewPieceOf {
 
 call!(ViewPieceOf -> PieceRows);
 
-/// Passes on the queries under which nodes have ended. The receiver merges them with its own, and replies with the result.
+/// Passes on the queries under which nodes have ended. The receiver merges them with its own, and replies with the
+/// result.
+///
+/// The file `quarantine` of a node has the same bytes. The fingerprint `u64::MAX` names no query: its `allowed_at` is
+/// the time of the last erasure.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeSuspects {
     /// Ascending by fingerprint.

@@ -126,6 +126,8 @@ pub fn takes_database(kind: Kind) -> bool {
 }
 
 /// A request with its database. A call for the whole cluster is sent as it is.
+///
+/// The encoding is that of the request, with the database as its last option.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct InDatabase<C> {

@@ -7,8 +7,10 @@ use crate::{Range, Space, TermId, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// As [`ViewPieceOf`]. The text may also have OPTIONAL, UNION and BIND, and may select aggregates, of which partial results are
-/// returned for each group of the returned variables.
+/// As [`ViewPieceOf`]. The text may also have OPTIONAL, UNION and BIND, and may select aggregates, of which partial
+/// results are returned for each group of the returned variables.
+///
+/// A group of n rows becomes two rows: one with the sums, and one with zeros and the count n − 1.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewFragment {
     /// What to run.
@@ -25,6 +27,9 @@ pub struct FragmentOptions {
     /// The further variables that undecided rows have.
     pub rechecked: Vec<String>,
     /// Variables, each with a Bloom filter. Rows whose term is not in it may be left out.
+    ///
+    /// A filter is w words of 8 bytes, little-endian. With h as the XXH3-64 of a term id, the term may be in the filter
+    /// if the word `((h >> 32) * w) >> 32` has the bits `h & 63`, `(h >> 6) & 63` and `(h >> 12) & 63`.
     pub filters: Vec<(String, Bytes)>,
     /// No more decided rows are needed. If the piece is counted, these are distinct rows, each with the count 1.
     pub limit: Option<u64>,
@@ -39,8 +44,11 @@ impl Default for FragmentOptions {
 /// Rows of a fragment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FragmentRows {
-    /// After the columns of the returned variables, decided rows have one for each aggregate with an argument, and undecided rows
-    /// one for each rechecked variable. The position `u32::MAX` leaves a variable unbound.
+    /// After the columns of the returned variables, decided rows have one for each aggregate with an argument, and
+    /// undecided rows one for each rechecked variable. The position `u32::MAX` leaves a variable unbound.
+    ///
+    /// On the wire, each list of numbers in these rows is `Bytes`: the numbers in 1, 2 or 4 bytes each, little-endian,
+    /// and then one byte with that width.
     #[serde(serialize_with = "pack_rows", deserialize_with = "unpack_rows")]
     pub rows: PieceRows,
     /// The view could not evaluate all expressions for these rows, so the caller must.

@@ -45,7 +45,8 @@ call!(ApiPast -> Past);
 /// Some facts of the database. The default is all of them, without the settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subset {
-    /// Only those of this graph. The IRI [`DEFAULT_GRAPH`](crate::settings::DEFAULT_GRAPH) names the default graph.
+    /// Only those of this graph. The IRI [`DEFAULT_GRAPH`](crate::settings::DEFAULT_GRAPH) names the default graph. The
+    /// string `*` stands for all graphs, and asks a revert for a user to include the settings and the shapes.
     pub graph: Option<Term>,
     /// Only those with this subject.
     pub subject: Option<Term>,

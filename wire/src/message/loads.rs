@@ -34,7 +34,7 @@ impl FromStr for LoadId {
     }
 }
 
-/// As [`ApiHistory`], but all transactions of a load are one row, at the place of the newest of them.
+/// As [`ApiHistory`], but a load is one row, which is listed at its last transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiHistoryRows {
     /// The versions and the facts. The limit counts rows.

@@ -15,6 +15,9 @@ use std::time::Duration;
 pub const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// Names an open transaction. Its text is safe in the path of a URL. It has a secret, so it does not belong into logs.
+///
+/// The key is encoded as the `Name` of the api node, the `Version` at which the transaction began, and the secret as a
+/// `u128`. Its text is `NODE_EPOCH_INDEX_SECRET`, with the secret in hex.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransactionKey {
     node: Name,
@@ -54,7 +57,7 @@ impl fmt::Debug for TransactionKey {
     }
 }
 
-/// The text is not a [`TransactionKey`].
+/// The text is not a [`TransactionKey`]. This error is never sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this is not the key of a transaction: use the one that was returned when the transaction began")]
 #[non_exhaustive]
@@ -74,6 +77,9 @@ impl FromStr for TransactionKey {
 }
 
 /// An open transaction, as a call names it.
+///
+/// The id of the transaction has the index at which the key began. The random part of the id is the first 16 bytes,
+/// little-endian, of the BLAKE3 hash of this value and the name of the database, in postcard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Opened {
     /// The key that [`ApiBegin`] has returned.
@@ -131,6 +137,8 @@ pub struct StepReply {
 }
 
 /// A piece of an encoded list of [`Edit`]s. One term may be longer than a frame.
+///
+/// The pieces up to a last one hold at most 65,536 encoded edits, one after the other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EditsPiece {
     /// The next bytes.
@@ -179,8 +187,9 @@ call!(ApiKeepAlive -> ());
 
 /// Commits an open transaction, and returns its version.
 ///
-/// Any api node answers. One that does not hold the transaction returns the version of an earlier commit. If there was none, it
-/// makes sure that there will be none, and fails with `NoTransaction`.
+/// Any api node answers. One that does not hold the transaction returns the version of an earlier commit. If there was
+/// none, it makes sure that there will be none, and fails with `NoTransaction`. To make sure of that, the node appends
+/// an *abort*: an empty transaction with the same id, which reads only the subject `"abort"^^<urn:beam:transaction>`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiCommit {
     /// The transaction.

@@ -104,7 +104,10 @@ impl Hit {
     }
 }
 
-/// Tells the views of a node which text indexes are defined: only one partition has those facts. There is a reply for each index.
+/// Tells the views of a node which text indexes are defined: only one partition has those facts. There is a reply for
+/// each index.
+///
+/// The spatial indexes of the views stay as they are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewIndexes {
     /// The version of the definitions. A view ignores them if it knows newer ones.

@@ -53,7 +53,7 @@ pub enum WindowResult {
     Count,
     /// The objects of the window.
     Objects {
-        /// The most objects of all windows together.
+        /// The most objects of all windows together. A view lowers the limit to 2,097,152.
         limit: u64,
     },
 }

@@ -126,6 +126,10 @@ pub struct ViewLookup {
 }
 
 /// Facts that were found. All chunks of a call together hold each match once per pattern, in no guaranteed order.
+///
+/// A view may lack the facts of a frequent object in its object space. In their place it sends a *referral*: a fact
+/// with that predicate and object, whose subject and graph are the id of the default graph. Look-ups, scans and copies
+/// of the object space may have referrals, and a count of such facts returns its limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LookupChunk {
     /// The position of the pattern in the request, and a fact that matches it.

@@ -7,6 +7,7 @@ mod backups;
 mod calls;
 mod config;
 mod databases;
+mod manual;
 mod nouns;
 mod open;
 mod past;
@@ -230,36 +231,4 @@ fn golden_bodies_decode() {
             (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect();
         assert!(Command::decode(&bytes).is_ok(), "{name}");
     }
-}
-
-/// docs/internals/wire.md must specify every field of every message.
-#[test]
-fn every_field_of_a_message_is_documented() {
-    let crate_folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let documentation = std::fs::read_to_string(crate_folder.join("../docs/internals/wire.md")).unwrap();
-    let mut missing = Vec::new();
-    for source in message_sources() {
-        let mut row = "";
-        for line in source.lines() {
-            if let Some(declared) = line.strip_prefix("pub struct ").or_else(|| line.strip_prefix("pub enum ")) {
-                let name: String = declared.chars().take_while(|c| c.is_alphanumeric()).collect();
-                row = documentation.lines().find(|line| line.starts_with(&format!("| `{name}` |"))).unwrap_or_default();
-                if row.is_empty() {
-                    missing.push(name);
-                }
-            } else if let Some(field) = line.strip_prefix("    pub ").and_then(|field| field.strip_suffix(','))
-                && field.contains(": ")
-                && !row.contains(&format!("`{field}`"))
-            {
-                missing.push(field.to_string());
-            }
-        }
-    }
-    for kind in Kind::ALL {
-        let row = format!("| {} | {kind:?} |", kind as u16);
-        if !documentation.contains(&row) {
-            missing.push(row);
-        }
-    }
-    assert!(missing.is_empty(), "docs/internals/wire.md lacks {missing:?}");
 }

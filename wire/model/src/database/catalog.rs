@@ -32,6 +32,8 @@ impl Database {
 }
 
 /// The databases of a cluster, with the last [`DROPS_KEPT`] dropped ones. It always has `default`.
+///
+/// A catalog is encoded as a sequence of [`Database`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Vec<Database>", into = "Vec<Database>")]
 pub struct Catalog(BTreeMap<DatabaseId, Database>);

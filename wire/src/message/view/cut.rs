@@ -55,6 +55,8 @@ pub struct CutSummary {
 call!(ViewCut -> CutChunk);
 
 /// As [`ViewCheckpoint`](super::ViewCheckpoint), but each piece is packed as in a view's files.
+///
+/// `segments/src/pieces.rs` specifies the bytes of a piece.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct ViewPackedCheckpoint {

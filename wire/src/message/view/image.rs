@@ -15,7 +15,10 @@ pub struct ViewImage {
     pub layout: u16,
 }
 
-/// A part of an image. `docs/internals/disk-view.md` specifies files, rows and progress.
+/// A part of an image. `docs/internals/formats.md` describes the files.
+///
+/// From layout 3 on, each file is a `Segment`, the values of `Rows` are the manifest, and `progress` is the index after
+/// which the image needs the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageChunk {
     /// A segment. Older ones come first.

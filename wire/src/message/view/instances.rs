@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 pub struct ViewRules;
 
 /// The settings that the log defines, as far as the view has read it.
+///
+/// A free spare answers with the index 0 and no format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewRulesReply {
     /// The view has read the log up to this index.

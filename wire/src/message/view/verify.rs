@@ -22,8 +22,11 @@ pub struct ViewVerify {
 /// Checksums of what a view holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewVerifyReply {
-    /// Live facts with the index of their insertion, and terms: one checksum for each range of the view, split at the borders of
-    /// every partitioning into up to 32 equal parts; in order.
+    /// One checksum for each range of the view, split at the borders of every partitioning into up to 32 equal parts;
+    /// in order. A checksum covers the live facts with the index of their insertion.
+    ///
+    /// The view also lists each frequent object with its predicate. That entry has the point of the object as its
+    /// range, the count 0, and the hash of the [referral](super::LookupChunk).
     pub sums: Vec<RangeChecksum>,
     /// The hash of the write history and the transaction ids, from which verdicts are computed.
     pub verdicts: SetHash,

@@ -49,7 +49,7 @@ impl StandbyLog {
         }
     }
 
-    /// The backup that it follows, as far as its views have applied that (docs/internals/wire.md).
+    /// The backup that it follows, as far as its views have applied that (see [`Backups`]).
     pub(super) fn backups(&self) -> Backups {
         let head = self.state.read(|state| state.head.clone());
         let applied = head.as_ref().and_then(|head| self.applied(head));
