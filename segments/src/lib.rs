@@ -2,7 +2,7 @@
 //!
 //! A segment has a sorted *dictionary* of term ids. The position of an id in it is its *local id*, so local ids compare as
 //! term ids do. Versions of facts are rows of local ids, in up to four [`Order`]s, stored as bit-packed columns. Each order has a
-//! [`Table`] of live facts and one of past versions. `docs/internals/disk-view.md` specifies the bytes.
+//! [`Table`] of live facts and one of past versions. `docs/internals/formats.md` describes the file.
 //!
 //! ```
 //! use beam_segments::{Builder, Memory, NEVER, Order, Segment, Table};

@@ -1,4 +1,21 @@
 //! The names of objects. They are part of the format: each is a folder, and numbers between dashes.
+//!
+//! ```text
+//! epochs/EPOCH-TIME-ID
+//! owner/CLAIM
+//! owner/CLAIM-NUMBER-EPOCH-INDEX-MARK-WRITER-TIME
+//! log/EPOCH/LAST-FIRST-TIME-ID-EARLIEST-CLAIM-KEYS-BEFORE-AFTER
+//! bases/EPOCH-INDEX-AFTER-TIMED-TIME-ID, and the same with .twin
+//! ```
+//!
+//! Times are in milliseconds since 1970, and `ID` has random bits. A sign says that the backup ends at `INDEX`, and
+//! that the log did so at `TIME`, unless that is 0. Its content is a copy of the epoch's record. In a chunk, `TIME` and
+//! `EARLIEST` are those of the newest and the oldest transaction, or 0. `KEYS` is a fingerprint of the keys. `BEFORE`
+//! and `AFTER` are the *marks* around the entries: the hash of the index and the origin of the last entry with data, or
+//! 0 if that is unknown. A base needs the entries after `AFTER`, and restores versions from `INDEX` on. `TIMED` is 1
+//! from command format 3 on.
+//!
+//! This is format 2. Format 1 has no `owner/` and no twins, and its names in `log/` end with `ID`.
 
 use beam_wire::env::Env;
 use beam_wire::message::log::Proposed;

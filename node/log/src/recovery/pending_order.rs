@@ -2,6 +2,22 @@
 //!
 //! A running node accepts the order, and the next start carries it out, while nothing else uses the files. The file is
 //! removed afterwards, so that an interrupted start repeats the order.
+//!
+//! The value in the marker file is one of these variants:
+//!
+//! ```text
+//! 0 continue           token u64, seen: end, epoch u64, the new raft_id u64; all entries count as committed
+//! 1 archive            token u64, seen: end, epoch u64
+//! 2 continue           as 0, then the last index that is known to be committed, u64
+//! 3 archive and found  as 4
+//! 4 found              as 0, then identity u64, base, earlier epochs: sequence of { epoch u64, kept u64 }
+//! end                  { raft_id u64, epoch: option of u64, term: option of u64, last: option of u64 }
+//! base                 { version { epoch u64, index u64 }, epoch u64, command format u16 }
+//! ```
+//!
+//! To continue a log, the node appends two entries: where the epoch begins, and its only member. It then writes the new
+//! Raft id, the epoch, the vote, `committed` and `course` in one transaction of `meta`. To archive a log, the node
+//! renames every file and syncs the directory. That needs atomic renames, as ext4, xfs and btrfs have.
 
 use crate::storage::error::StoreError;
 use crate::storage::marker_file::MarkerFile;

@@ -12,7 +12,7 @@
 //!
 //! [`store`] is the log as openraft and readers use it; its writer task makes all changes. [`files`] holds the
 //! synchronous code below it, [`mod@format`] the encoding, [`beam_disk`] the directory, which tests replace by a [simulated
-//! one](beam_disk::sim). `docs/internals/disk-log.md` specifies the files.
+//! one](beam_disk::sim). `docs/internals/formats.md` lists the files.
 
 pub mod error;
 pub(crate) mod files;

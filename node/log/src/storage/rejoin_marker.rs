@@ -1,6 +1,15 @@
 //! The file `renewal`: this node has lost data, and has to rejoin the log as a new member.
 //!
 //! The file is durable before the first file of the old log is touched, and stays until the node is a voter again.
+//!
+//! The value in the marker file is written as variant 0 before the first file is renamed, and as variant 1 after the
+//! last one:
+//!
+//! ```text
+//! 0 old   the files are being archived: no log starts here before `beam log rebuild` is run again
+//! 1 old   the log is empty, and the node has to rejoin in place of its old Raft id
+//! old     { raft_id: option of u64, cluster: option of string }, as far as the files still had them
+//! ```
 
 use super::error::StoreError;
 use super::marker_file::MarkerFile;

@@ -2,6 +2,22 @@
 //!
 //! A draft only saves time at the commit. Whatever is not drafted is applied then, with the same result. So views may differ in what
 //! they draft, and drop a draft whenever it is in the way.
+//!
+//! A view applies the parts after the commit in these cases:
+//!
+//! - The view has restarted since the parts arrived, is converting an earlier layout, is short of disk space, or is
+//!   drafting four other transactions.
+//! - Another transaction has meanwhile inserted or deleted one of the same facts, in a graph that the commit does not
+//!   clear.
+//! - Other transactions have changed more than four times as many facts between two batches as the draft has.
+//! - Some inserted facts exist already, and the commit clears only some of their graphs, or deletes single facts.
+//! - Such facts have more than 131,072 predicates and graphs.
+//! - The transaction names a term by an id that the view lacks, or its commit leaves out a part.
+//!
+//! Deletes also wait for the commit if the transaction clears a graph, or if their rows were meanwhile merged, deleted
+//! or cleared. They wait, too, if more than 131,072 of the facts are absent, or are in segments of fewer than 65,536
+//! rows. A part that is larger than an entry always waits, and so do the last facts, which do not fill a batch of
+//! 50,000 inserts or 25,000 deletes.
 
 use super::applier::Applier;
 use super::preparation::{BATCH_PARTS_MAX, Preparation};

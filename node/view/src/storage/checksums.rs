@@ -47,6 +47,10 @@ pub fn of_frequent(snapshot: &Snapshot) -> Vec<RangeChecksum> {
 
 /// The bytes of a fact that are hashed, on the stack. Those of a live fact in the default graph fit one block of the
 /// hash.
+///
+/// They are the kind (1 for a live fact, 2 for a past version), the ids of subject, predicate and object, the graph
+/// unless it is the default graph, the index of the insertion, that of the deletion of a past version, and the id of
+/// the database unless it is `default`. Numbers have 8 bytes, big-endian.
 struct FactBytes {
     bytes: [u8; 1 + 4 * 17 + 3 * 8],
     length: usize,

@@ -1,4 +1,15 @@
 //! Which layers are merged next.
+//!
+//! A view merges or rewrites its files by these rules:
+//!
+//! - A layer of fewer than 65,536 rows is merged with all smaller ones if these amount to a third of it. Files of
+//!   tombstones follow that rule at any size.
+//! - Six layers of similar sizes are merged. During a load, that waits until there are 24 layers.
+//! - A layer is rewritten when a quarter of its live rows is deleted, or 4,096 of its graphs are cleared, unless all of
+//!   its graphs were cleared at once.
+//! - When little was written for 3 s, any layer is merged with all smaller ones if these amount to an eighth of it.
+//! - Every ten minutes, or after 20 times the duration of the last such pass, the layers with versions that the history
+//!   has passed are rewritten.
 
 use std::ops::Range;
 

@@ -39,7 +39,7 @@
 //!
 //! All files go through [`beam_disk`], which tests simulate, and each page has a checksum. No such checksum shows that rows are
 //! missing or are not those that were applied. A scan of all data finds these: once a day, and on `beam verify`
-//! ([`integrity::Scan`](crate::integrity::Scan)). `docs/internals/disk-view.md` has the format, and the order of syncs.
+//! ([`integrity::Scan`](crate::integrity::Scan)). `docs/internals/formats.md` has the format, and the order of syncs.
 
 mod activity;
 mod aside;

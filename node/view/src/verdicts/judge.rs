@@ -470,7 +470,7 @@ impl VerdictState {
     }
 }
 
-/// The hash of a committed id.
+/// The hash of a committed id: of the byte 4, `born`, `random` and the index of the commit, all big-endian.
 pub(super) fn hash_id(id: &TransactionId, index: LogIndex) -> SetHash {
     SetHash::of(&[&[4], &id.born.0.to_be_bytes()[..], &id.random.to_be_bytes(), &index.0.to_be_bytes()].concat())
 }

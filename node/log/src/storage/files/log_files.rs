@@ -1,6 +1,16 @@
 //! The open files of a log, and the changes to them.
 //!
 //! A change that fails because the disk is full can be repeated after [`LogFiles::repair`].
+//!
+//! Some changes take several steps, each of which is durable before the next begins:
+//!
+//! - To begin a log, create `meta.new`, commit, rename it, and sync the directory.
+//! - To roll, close the full segment cleanly. Create `segment.new`, commit, rename it, and sync the directory. List the
+//!   new segment in `meta`, together with the end of the full one.
+//! - To seal for an erasure, write the journal's entries to a segment and zeros to the journal, and then roll.
+//! - To remove entries from the end, empty the journal in the same way. Remove segments from the list in `meta`, remove
+//!   their files, and cut the end of the last segment.
+//! - To truncate, write the truncation point and the shorter list to `meta` in one transaction, and remove the files.
 
 use super::change::EpochMetadata;
 use super::journal::Journal;

@@ -4,6 +4,40 @@
 //!
 //! The last entries of the leaders have a table of their own. Its checksum includes that of the other one: if it doesn't fit, they are
 //! searched again.
+//!
+//! Both tables map `&str` to `&[u8]`. Values are postcard unless stated otherwise; `format/raft_state.rs` specifies
+//! *log id*, *vote* and *members*. The table `meta` has these keys:
+//!
+//! ```text
+//! format        u32, little-endian: 4. Formats 1 to 3 are read too, and become 4 before the next entry is written,
+//!               because releases that know only those look for entries elsewhere. Any other number is refused.
+//! raft_id       u64, drawn at random when the directory was empty
+//! cluster       string
+//! epoch         option of u64; none until the cluster is initialized
+//! vote          option of vote
+//! committed     option of log id; may lag by half a second
+//! purged        option of log id: the newest truncated entry. Entries up to it may still be in the first segment.
+//! machine       { applied: option of log id, discarded: option of log id, memberships: sequence of members }; may lag
+//!               by half a second. `discarded` is the newest entry that a committed truncation covers. The
+//!               memberships are the one in force there, and all later ones.
+//! course        { drained: set of names, epochs: sequence of { epoch u64, kept u64 } }: what the log's own commands
+//!               have set, up to `applied`. Since format 2.
+//! segments      sequence of { number u64, first u64 }: each segment with the index of its first entry, or of its
+//!               next one if it is empty
+//! next_segment  u64: the number of the next segment
+//! sealed        sequence of { number u64, last u64, bytes u64 }: each segment but the last one, with the index of
+//!               its last entry and the length of its file. Since format 2.
+//! checksum      the first 8 bytes of BLAKE3 of all other keys and their values, in the order of the keys, each after
+//!               its length as u64. Since format 2.
+//! ```
+//!
+//! The table `leaders` has these keys:
+//!
+//! ```text
+//! last_entries  sequence of log id: the last entry of each leader in all segments but the last one
+//! checksum      the first 8 bytes of BLAKE3 of the `checksum` in `meta` and of `last_entries`, each after its name,
+//!               with lengths as there
+//! ```
 
 use super::leaders::Leaders;
 use super::redb_guard::{At, guarded};

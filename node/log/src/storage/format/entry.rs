@@ -1,4 +1,23 @@
 //! The encoding of an entry.
+//!
+//! An entry is postcard `{ term u64, leader u64, payload }`. The payload is one of these variants:
+//!
+//! ```text
+//! 0 blank        written by a new leader
+//! 1 membership   config
+//! 2 data         origin { node string, boot u64, sequence u64 }, body bytes
+//! 3 truncate     before u64: the lowest index to keep
+//! 4 drain        set of names: the datacenters that are drained from here on
+//! 5 begin        epoch u64, kept u64, origin, body bytes: a new epoch. The entries up to `kept` are known to be those
+//!                that the epoch before has committed.
+//! ```
+//!
+//! A segment that was begun in an earlier format has *single* entries before its runs. They are read and truncated, but
+//! never appended to. The checksum is the first 8 bytes of BLAKE3 of the index, and then of the entry.
+//!
+//! ```text
+//! single   01  checksum(8)  entry
+//! ```
 
 use super::raft_state::StoredConfig;
 use crate::types::{Entry, LogCommand, LogId};

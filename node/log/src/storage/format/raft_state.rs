@@ -1,4 +1,11 @@
 //! The encoding of Raft's ids, votes and memberships.
+//!
+//! ```text
+//! log id    { term u64, leader u64, index u64 }
+//! vote      { term u64, node u64, committed bool }
+//! members   { at: option of log id, config }
+//! config    { configs: sequence of sets of u64, nodes: map of u64 to { node string, datacenter string } }
+//! ```
 
 use crate::types::{LogId, LogNode, Membership, StoredMembership, Vote};
 use beam_wire::codec::DecodeError;

@@ -1,4 +1,14 @@
 //! The encoding of a record of the journal: a run of entries behind a header, padded to whole blocks.
+//!
+//! ```text
+//! record   checksum(8)  previous(8)  index of the first entry(8)  durable(4)  run  zeros
+//! ```
+//!
+//! Numbers are little-endian. The checksum is the first 8 bytes of BLAKE3 of the rest of this header and of the run's
+//! header. `previous` is the checksum of the record before, so the journal ends where a record does not continue the
+//! one before it. The first record may name any checksum. `durable` is the number of blocks that were synced before
+//! this record was written. A damaged record among those blocks keeps the log from opening if it has entries that are
+//! in no segment.
 
 use super::run::{HEADER_BYTES as RUN_HEADER_BYTES, Run, decode_run, encoded_bytes};
 use crate::types::Entry;

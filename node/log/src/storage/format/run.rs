@@ -2,6 +2,18 @@
 //!
 //! Entries that are written together share one checksum and one row. redb stores a value that is larger than a page
 //! in the next power of two of pages: without the split, an entry of 16 KiB would take 32 KiB.
+//!
+//! ```text
+//! run   02  checksum(8)  number of bytes that follow(4, little-endian)  entry…
+//! ```
+//!
+//! The checksum is the first 8 bytes of BLAKE3 of what follows the checksum, and then of the index of the first entry
+//! (u64, little-endian). It is checked whenever one of the entries is read. A run takes no more entries once it would
+//! be longer than 69,596 bytes. A longer entry has a run of its own.
+//!
+//! The key of a piece is the index of the run's first entry, and the number of the piece, from 0. The rest of a run is
+//! one piece if that leaves less than 4 KiB of its pages empty. Otherwise the piece fills the largest pages that it can
+//! fill, so its length is 18 bytes less than a power of two.
 
 use super::entry::{EntryError, decode_entry, encode_entry};
 use crate::types::Entry;

@@ -1,4 +1,9 @@
 //! The file of one index of one layer. It is a file of pieces: the parts, and then an empty piece whose key is the label.
+//!
+//! ```text
+//! label   postcard: version of the method, number of the segment, predicate(17), method
+//! method  0 words, 1 stemmed, 2 keyword, 3 boxes
+//! ```
 
 use super::objects::Objects;
 use super::packing::{BOXES_VERSION, Packer, Summary};

@@ -2,6 +2,24 @@
 //!
 //! Objects come in the order of their hashes. A *run* of them, as many as may be in memory, is divided into [groups](Group). Each group
 //! is sorted along a Hilbert curve, and cut into parts. So a small window meets one or two parts of each run.
+//!
+//! A run has up to 1,048,576 objects, or one for every 448 bytes of `cache_mib` if that is fewer. A part has up to
+//! 16,384 objects. A search keeps a part as a packed R-tree in the cache, at 21 bytes an object.
+//!
+//! ```text
+//! key      postcard: group, box around the part, number of objects
+//! part     object…, along the curve
+//! object   least x(4)  least y(4)  greatest x(4)  greatest y(4)  local id(4)
+//! ```
+//!
+//! Coordinates are little-endian floats, rounded outwards. Frequent objects of the predicate are proposed for every
+//! window. Each other object is in one group:
+//!
+//! | group | objects | proposed for |
+//! | --- | --- | --- |
+//! | 0, with a system's key | the geometries of that system | windows that meet their boxes, or of other systems |
+//! | 1 | literals that would fail a query, and further systems once a run has 64 groups | every window |
+//! | 2 | empty geometries, and terms that are no valid geometries | the windows that ask for them |
 
 use super::objects::{Objects, Report};
 use crate::storage::{Layer, Result, Snapshot};
