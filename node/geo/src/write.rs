@@ -1,7 +1,7 @@
 //! Writes geometries as WKT and GeoJSON, with the shortest numbers that are read back exactly.
 
 use crate::{Budget, Error, Format, Geometry, Kind, Result};
-use geo::{Coord, Geometry as Shape, LineString, Polygon};
+use geo_types::{Coord, Geometry as Shape, LineString, Polygon};
 use std::fmt::Write as _;
 
 /// The longest text that is written. A million computed points, with 17 digits in each number, take 40 MB.

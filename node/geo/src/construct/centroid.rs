@@ -2,7 +2,7 @@
 
 use super::Parts;
 use super::exact::{determinant, dot};
-use geo::Coord;
+use geo_types::Coord;
 
 /// The centre of the polygons. If they have no area, it is that of the lines and rings; without length, that of the points.
 pub(super) fn of(parts: &Parts) -> Option<Coord> {

@@ -3,7 +3,7 @@
 use super::Meter;
 use super::exact::{determinant, dot};
 use crate::Result;
-use geo::Coord;
+use geo_types::Coord;
 use std::f64::consts::TAU;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -2,7 +2,7 @@
 
 use crate::Bounds;
 pub(super) use crate::edges::orientation as side;
-use geo::Coord;
+use geo_types::Coord;
 use std::cmp::Ordering;
 use std::ops::{Add, Mul, Sub};
 

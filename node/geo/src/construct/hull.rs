@@ -3,7 +3,7 @@
 use super::exact::{clean, cross, determinant, dot, is_on, side};
 use super::{Meter, Parts};
 use crate::Result;
-use geo::Coord;
+use geo_types::Coord;
 
 /// A concave hull keeps edges that are shorter than this share of the diagonal of the envelope.
 const EDGE_SHARE_MIN: f64 = 0.1;

@@ -21,7 +21,7 @@ mod tests;
 use crate::sphere::EARTH_RADIUS;
 use crate::{Budget, Error, Geometry, Result};
 use buffer::Surface;
-use geo::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiPoint, Point, Polygon};
+use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiPoint, Point, Polygon};
 use meter::Meter;
 use overlay::Operation;
 use parts::{Parts, Pieces};

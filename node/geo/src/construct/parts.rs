@@ -4,8 +4,8 @@ use super::Meter;
 use super::exact::{clean, double_area, order};
 use crate::Result;
 use crate::geometry::{Part, for_each_part};
-use geo::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon};
-use geo::{Point, Polygon};
+use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon};
+use geo_types::{Point, Polygon};
 
 /// The parts of a shape that are not empty.
 #[derive(Default)]

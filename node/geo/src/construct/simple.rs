@@ -4,7 +4,7 @@ use super::exact::{bounds, clean, cross, is_on, order};
 use super::overlay::{BOX_STEPS, PAIR_STEPS};
 use super::{Meter, Parts};
 use crate::{BoxTree, Result};
-use geo::{Coord, Geometry as Shape};
+use geo_types::{Coord, Geometry as Shape};
 
 pub(super) fn is_simple(shape: &Shape, meter: &mut Meter) -> Result<bool> {
     if let Shape::GeometryCollection(members) = shape {

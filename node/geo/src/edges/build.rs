@@ -3,7 +3,7 @@
 use super::{Chain, Edges, Extent, FAN_OUT, Role, lexical, not_finite, orientation};
 use crate::geometry::{Part, for_each_part};
 use crate::{Bounds, BoxTree, Budget, Result};
-use geo::{Coord, Geometry as Shape};
+use geo_types::{Coord, Geometry as Shape};
 use std::cmp::Ordering;
 
 /// Up to this many chains are searched one by one.

@@ -2,7 +2,7 @@
 
 use super::orientation;
 use crate::Bounds;
-use geo::{Coord, Rect};
+use geo_types::{Coord, Rect};
 use std::cmp::Ordering;
 
 /// What an edge is part of.

@@ -1,7 +1,6 @@
 //! Predicates that are exact for all finite coordinates. Each tries floating point first, with a bound on its error.
 
-use geo::Coord;
-use geo::kernels::{Kernel, Orientation, RobustKernel};
+use geo_types::Coord;
 use num_bigint::{BigInt, Sign};
 use std::cmp::Ordering;
 
@@ -42,11 +41,8 @@ fn exact_orientation(from: Coord, to: Coord, point: Coord) -> Ordering {
         let [from, to, point] = integers([from, to, point]);
         return sign(&area(&from, &to, &point));
     }
-    match RobustKernel::orient2d(from, to, point) {
-        Orientation::CounterClockwise => Ordering::Greater,
-        Orientation::Clockwise => Ordering::Less,
-        Orientation::Collinear => Ordering::Equal,
-    }
+    let [from, to, point] = [from, to, point].map(|Coord { x, y }| robust::Coord { x, y });
+    robust::orient2d(from, to, point).partial_cmp(&0.0).expect("moderate numbers have an area")
 }
 
 /// The order in which the way from `from` to `to` crosses two lines, or `None` if floating point can't tell.

@@ -17,7 +17,7 @@ pub(crate) use exact::{estimate_crossings, lexical, order_crossings, orientation
 pub(crate) use meter::{Meter, push};
 
 use crate::{BoxTree, Error, Result};
-use geo::Coord;
+use geo_types::Coord;
 use std::ops::{ControlFlow, Range};
 
 /// The edges or boxes in one box.

@@ -1,6 +1,6 @@
 //! The formats and the types of geometries.
 
-use geo::Geometry as Shape;
+use geo_types::Geometry as Shape;
 
 /// How a geometry is written as a literal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,13 +4,13 @@ mod kind;
 mod parts;
 
 pub use kind::{Format, Kind};
-pub(crate) use parts::{Part, for_each_part};
+pub(crate) use parts::{Part, for_each_part, points_of_polygon};
 
 use crate::edges::Edges;
 use crate::sphere::LazyOutline;
 use crate::{Budget, Error, Result, System};
-use geo::{Coord, CoordsIter, Geometry as Shape, GeometryCollection, LineString, Rect};
-use parts::Size;
+use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, Rect};
+use parts::{Size, points_of};
 use std::sync::OnceLock;
 
 /// The memory of a point in the shape, and in the tree that distances on the sphere build.
@@ -175,21 +175,21 @@ impl Geometry {
 
     /// The member at `index`, counted from 0, with its Z and M. Fails with [`Error::Undefined`] if there is none.
     pub fn member(&self, index: usize, budget: &dyn Budget) -> Result<Self> {
-        fn pick<T: CoordsIter + Clone + Into<Shape>>(members: &[T], index: usize) -> (Shape, usize) {
-            (members[index].clone().into(), members[..index].iter().map(T::coords_count).sum())
+        fn pick<T: Clone + Into<Shape>>(members: &[T], index: usize, points: fn(&T) -> usize) -> (Shape, usize) {
+            (members[index].clone().into(), members[..index].iter().map(points).sum())
         }
 
         if index >= self.members() {
             return Err(Error::Undefined);
         }
         let (shape, points_before) = match &self.shape {
-            Shape::MultiPoint(points) => pick(&points.0, index),
-            Shape::MultiLineString(lines) => pick(&lines.0, index),
-            Shape::MultiPolygon(polygons) => pick(&polygons.0, index),
-            Shape::GeometryCollection(members) => pick(&members.0, index),
+            Shape::MultiPoint(points) => pick(&points.0, index, |_| 1),
+            Shape::MultiLineString(lines) => pick(&lines.0, index, |line| line.0.len()),
+            Shape::MultiPolygon(polygons) => pick(&polygons.0, index, points_of_polygon),
+            Shape::GeometryCollection(members) => pick(&members.0, index, points_of),
             whole => (whole.clone(), 0),
         };
-        let range = points_before..points_before + shape.coords_count();
+        let range = points_before..points_before + points_of(&shape);
         let cut = |values: &[f64]| values[range.clone()].to_vec();
         let ordinates = Ordinates { z: self.z().map(cut), m: self.m().map(cut) };
         let kind = Kind::of_member(&shape);

@@ -1,6 +1,6 @@
 //! The points, lines and rings of a shape.
 
-use geo::{Coord, Geometry as Shape, Polygon};
+use geo_types::{Coord, Geometry as Shape, Polygon};
 
 /// A piece of a shape whose points follow each other.
 #[derive(Clone, Copy, Debug)]
@@ -37,6 +37,19 @@ pub(crate) fn for_each_part<'a>(shape: &'a Shape, visit: &mut impl FnMut(Part<'a
         Shape::GeometryCollection(members) => members.iter().for_each(|member| for_each_part(member, visit)),
         Shape::Line(_) | Shape::Rect(_) | Shape::Triangle(_) => unreachable!("`with_shape` replaces these types"),
     }
+}
+
+/// The number of points in a shape. A ring has its first point twice.
+pub(super) fn points_of(shape: &Shape) -> usize {
+    let mut points = 0;
+    for_each_part(shape, &mut |part| points += part.points().len());
+    points
+}
+
+/// The number of points in the rings of a polygon.
+pub(crate) fn points_of_polygon(polygon: &Polygon) -> usize {
+    let in_holes: usize = polygon.interiors().iter().map(|hole| hole.0.len()).sum();
+    polygon.exterior().0.len() + in_holes
 }
 
 /// How much a shape holds, and how far it reaches.

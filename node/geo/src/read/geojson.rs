@@ -2,7 +2,7 @@
 
 use super::{DEPTH_MAX, Reading, fitted, line, nothing, polygon, push, ring, too_deep};
 use crate::{Error, Kind, Result, System};
-use geo::{
+use geo_types::{
     Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon, Point, Polygon,
 };
 use json_event_parser::{JsonEvent, LowLevelJsonParser};

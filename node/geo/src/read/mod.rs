@@ -14,7 +14,7 @@ mod wkt;
 
 use crate::geometry::Ordinates;
 use crate::{Budget, Error, Format, Geometry, Kind, Result, System};
-use geo::{Coord, Geometry as Shape, GeometryCollection, LineString, Polygon};
+use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, Polygon};
 
 /// How deep collections may be nested. Every function that follows a shape recurses this far.
 pub const DEPTH_MAX: usize = 32;

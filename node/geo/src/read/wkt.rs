@@ -3,7 +3,7 @@
 use super::number::{is_in_number, short_decimal};
 use super::{DEPTH_MAX, Reading, fitted, nothing, push, too_deep};
 use crate::{Error, Kind, Result, System};
-use geo::{
+use geo_types::{
     Coord, Geometry as Shape, GeometryCollection, LineString, MultiLineString, MultiPoint, MultiPolygon, Point, Polygon,
 };
 

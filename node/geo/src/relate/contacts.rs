@@ -8,7 +8,7 @@ use super::walk::Walker;
 use super::{Dimension, Goal, Location, Matrix, extent};
 use crate::edges::{Edge, Edges, Extent, Meter, Role};
 use crate::{Geometry, Result};
-use geo::Coord;
+use geo_types::Coord;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 

@@ -4,7 +4,7 @@ use super::star::Star;
 use super::{Location, extent};
 use crate::edges::{Extent, Meter};
 use crate::{Geometry, Result};
-use geo::{Coord, Geometry as Shape};
+use geo_types::{Coord, Geometry as Shape};
 use std::ops::ControlFlow;
 
 pub(super) fn locate(geometry: &Geometry, point: Coord, meter: &mut Meter<'_>) -> Result<Location> {

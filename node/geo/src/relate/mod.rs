@@ -25,7 +25,7 @@ pub use relation::Relation;
 
 use crate::edges::{Extent, Meter, Role};
 use crate::{Budget, Geometry, Result};
-use geo::{Coord, Geometry as Shape};
+use geo_types::{Coord, Geometry as Shape};
 use matrix::{Dimension, Goal, Location};
 
 /// The DE-9IM matrix of two geometries. Fails if their systems differ, or if too many of their edges cross.

@@ -6,7 +6,7 @@
 use super::Location;
 use crate::edges::{Edge, Edges, Meter, Role, orientation, push};
 use crate::{Budget, Result};
-use geo::Coord;
+use geo_types::Coord;
 use std::cmp::Ordering;
 
 /// The direction from `tail` to `head`. The centre of the star lies between them, or at `tail`, and may have no exact

@@ -139,9 +139,9 @@ fn suits_geo(shape: &Shape) -> bool {
 
 #[test]
 fn shortcuts_agree_with_the_plain_matrix_and_that_with_geo() {
-    let seeds = std::env::var("BEAM_SEEDS").map_or(4000, |seeds| seeds.parse().unwrap());
-    let mut compared_with_geo = 0;
-    for seed in 0..seeds {
+    let (mut cases, mut compared_with_geo) = (0, 0);
+    for seed in beam_env::sim::seeds(0..4000) {
+        cases += 1;
         let random = &mut StdRng::seed_from_u64(seed);
         let size = random.random_range(2..9);
         let first = any_shape(random, size);
@@ -181,7 +181,7 @@ fn shortcuts_agree_with_the_plain_matrix_and_that_with_geo() {
             compared_with_geo += 1;
         }
     }
-    assert!(compared_with_geo >= seeds / 20, "{compared_with_geo}");
+    assert!(compared_with_geo >= cases / 20, "{compared_with_geo}");
 }
 
 /// Counts steps, and stops beyond a limit.

@@ -11,7 +11,7 @@ use super::star::{Direction, Star};
 use super::{Dimension, Location, Matrix};
 use crate::Result;
 use crate::edges::{Edge, Edges, Meter, estimate_crossings, lexical, order_crossings, orientation, push};
-use geo::Coord;
+use geo_types::Coord;
 use std::cmp::Ordering;
 use std::ops::ControlFlow;
 

@@ -1,6 +1,6 @@
 //! Trigonometry in degrees, which is exact at the poles, the equator and the antimeridian.
 
-use geo::Coord;
+use geo_types::Coord;
 
 /// The sine and the cosine of an angle from -720 to 720 degrees.
 #[inline]

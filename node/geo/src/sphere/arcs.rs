@@ -1,7 +1,7 @@
 //! Points as unit vectors, and the great-circle arcs between them.
 
 use super::angles::{sin_cos, wrap};
-use geo::Coord;
+use geo_types::Coord;
 use std::ops::{Add, Mul, Sub};
 
 /// A point that is nearer than this to a great circle, in radians, is on neither side of it.

@@ -4,7 +4,7 @@ use super::angles::{eastward, sin_cos};
 use super::paced_edges;
 use super::pieces::{Course, each_piece};
 use crate::{Budget, Result};
-use geo::Coord;
+use geo_types::Coord;
 use std::f64::consts::TAU;
 
 /// A ring is small if the cosines of the angles between its first point and the others are greater: within 25 degrees.

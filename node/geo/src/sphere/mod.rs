@@ -22,7 +22,7 @@ pub(crate) use area::ring_area;
 pub(crate) use pieces::{Course, Piece, each_piece, latitudes};
 
 use crate::{Budget, Error, Geometry, Relation, Result};
-use geo::Coord;
+use geo_types::Coord;
 use outline::Outline;
 use parts::{Part, try_each_part};
 use std::f64::consts::PI;
@@ -54,10 +54,10 @@ impl Geometry {
         other.check_on_sphere()?;
 
         let angle = match (self.shape(), other.shape()) {
-            (geo::Geometry::Point(a), geo::Geometry::Point(b)) => angles::between(a.0, b.0),
+            (geo_types::Geometry::Point(a), geo_types::Geometry::Point(b)) => angles::between(a.0, b.0),
             _ if Relation::SfIntersects.holds(self, other, budget)? => 0.0,
-            (geo::Geometry::Point(point), _) => nearest::to_point(other.outline(budget)?, point.0, budget)?,
-            (_, geo::Geometry::Point(point)) => nearest::to_point(self.outline(budget)?, point.0, budget)?,
+            (geo_types::Geometry::Point(point), _) => nearest::to_point(other.outline(budget)?, point.0, budget)?,
+            (_, geo_types::Geometry::Point(point)) => nearest::to_point(self.outline(budget)?, point.0, budget)?,
             _ => nearest::between(self.outline(budget)?, other.outline(budget)?, budget)?,
         };
         Ok(angle * EARTH_RADIUS)

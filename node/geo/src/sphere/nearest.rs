@@ -8,7 +8,7 @@ use super::arcs::{Arc, Separation};
 use super::capsule::Capsule;
 use super::outline::{Node, Outline, VISIT_STEPS, Vertex};
 use crate::{Budget, Result};
-use geo::Coord;
+use geo_types::Coord;
 
 /// The angle between a geometry and a point, in radians.
 pub fn to_point(outline: &Outline, point: Coord, budget: &dyn Budget) -> Result<f64> {

@@ -10,7 +10,7 @@ use super::parts::{Part, try_each_part};
 use super::pieces::{Course, Piece, each_piece};
 use super::{paced_edges, ring_area};
 use crate::{Budget, Result};
-use geo::Coord;
+use geo_types::Coord;
 
 const LEAF_EDGES: usize = 8;
 /// The steps for one edge on one level while the tree is built.
@@ -71,7 +71,7 @@ pub struct Node {
 }
 
 impl Outline {
-    pub fn new(shape: &geo::Geometry, budget: &dyn Budget) -> Result<Outline> {
+    pub fn new(shape: &geo_types::Geometry, budget: &dyn Budget) -> Result<Outline> {
         let mut outline = Outline::with_room_for(shape, budget)?;
         try_each_part(shape, &mut |part| {
             for (number, path) in part.paths().enumerate() {
@@ -85,7 +85,7 @@ impl Outline {
         Ok(outline)
     }
 
-    fn with_room_for(shape: &geo::Geometry, budget: &dyn Budget) -> Result<Outline> {
+    fn with_room_for(shape: &geo_types::Geometry, budget: &dyn Budget) -> Result<Outline> {
         let (mut paths, mut edges, mut parallels) = (0, 0, 0);
         try_each_part(shape, &mut |part| {
             for path in part.paths() {

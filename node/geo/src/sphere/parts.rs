@@ -1,6 +1,6 @@
 //! The points, lines and polygons that a geometry consists of.
 
-use geo::{Coord, Geometry, Polygon};
+use geo_types::{Coord, Geometry, Polygon};
 use std::convert::Infallible;
 
 /// A connected part of a geometry.

@@ -8,7 +8,7 @@
 
 use super::angles::{eastward, wrap};
 use super::arcs::{Arc, Vector};
-use geo::Coord;
+use geo_types::Coord;
 
 /// Ends that are this many degrees from being antipodes count as antipodes, because rounding would choose their arc.
 const ANTIPODES_DEGREES: f64 = 1e-6;

@@ -11,7 +11,7 @@ mod tests;
 use crate::sphere::parts::{Part, each_part};
 use crate::sphere::{EARTH_RADIUS, latitudes, ring_area, sin_cos, wrap};
 use crate::{Bounds, Geometry, Unlimited};
-use geo::{Coord, Rect};
+use geo_types::{Coord, Rect};
 
 /// The least x and y, and the greatest x and y.
 type Extent = [f64; 4];
@@ -46,7 +46,7 @@ impl Geometry {
     /// its rings surround, with all longitudes if an edge spans more than 180 degrees.
     pub fn index_bounds(&self) -> Option<Bounds> {
         let mut extent = sides(self.extent()?);
-        if self.is_on_sphere() && !matches!(self.shape(), geo::Geometry::Point(_)) {
+        if self.is_on_sphere() && !matches!(self.shape(), geo_types::Geometry::Point(_)) {
             each_part(self.shape(), |part| extent = union(extent, part_extent(part, Edges::Curved)));
         }
         Some(Bounds::around(extent))
@@ -90,7 +90,7 @@ impl Geometry {
 
     fn cover(&self, edges: Edges, max: usize) -> Vec<Extent> {
         let Some(whole) = self.extent().map(sides) else { return Vec::new() };
-        if let geo::Geometry::Point(_) = self.shape() {
+        if let geo_types::Geometry::Point(_) = self.shape() {
             return vec![whole];
         }
         let (mut all, mut parts, mut areas) = (NOWHERE, 0, 0.0);

@@ -11,9 +11,8 @@ fn is_proposed(geometry: &Geometry, windows: &[Bounds]) -> bool {
 
 #[test]
 fn windows_meet_all_that_is_near() {
-    let seeds = std::env::var("BEAM_SEEDS").map_or(1, |seeds| seeds.parse().unwrap());
     let failing = ["POINT(0 90.00000001)", "LINESTRING(500 0, 500 -91)"].map(wkt);
-    for seed in 0..seeds {
+    for seed in beam_env::sim::seeds(0..1) {
         let random = &mut StdRng::seed_from_u64(seed);
         for _ in 0..4000 {
             let (a, b) = (random_geometry(random), random_geometry(random));

@@ -9,8 +9,9 @@ use super::world::{self, Poles};
 use crate::Result;
 use crate::construct::Meter;
 use crate::construct::overlay::{Operation, Overlay};
+use crate::geometry::points_of_polygon;
 use crate::sphere::Course;
-use geo::{Coord, CoordsIter, Polygon};
+use geo_types::{Coord, Polygon};
 use std::f64::consts::FRAC_PI_2;
 
 /// Edges of a path that get one outline.
@@ -140,7 +141,7 @@ impl Margin {
         let mut union = std::mem::take(&mut self.batch).finish(Operation::Union, meter)?.polygons;
         for level in &mut self.levels {
             level.push(union);
-            meter.hold_edges(level.iter().flatten().map(Polygon::coords_count).sum())?;
+            meter.hold_edges(level.iter().flatten().map(points_of_polygon).sum())?;
             if level.len() < UNIONS_AT_ONCE {
                 return Ok(());
             }

@@ -17,7 +17,7 @@ use super::exact::{dot, double_area};
 use super::overlay::{Fill, Operation, Overlay};
 use super::{Meter, Parts};
 use crate::Result;
-use geo::{Coord, Polygon};
+use geo_types::{Coord, Polygon};
 use margin::Margin;
 use outline::Pen;
 use std::f64::consts::PI;

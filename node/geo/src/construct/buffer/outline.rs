@@ -7,7 +7,7 @@ use super::surface::{Surface, Vector};
 use crate::Result;
 use crate::construct::Meter;
 use crate::construct::circle::{CIRCLE_EDGES, sine_and_cosine};
-use geo::Coord;
+use geo_types::Coord;
 use std::f64::consts::{PI, TAU};
 
 /// The share of the radius by which dropping vertices may move the buffer.

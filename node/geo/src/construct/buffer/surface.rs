@@ -5,7 +5,7 @@
 
 use crate::Result;
 use crate::construct::Meter;
-use geo::Coord;
+use geo_types::Coord;
 use std::f64::consts::FRAC_PI_2;
 use std::ops::{Add, Mul, Sub};
 

@@ -9,7 +9,7 @@ use crate::construct::Meter;
 use crate::construct::exact::double_area;
 use crate::construct::overlay::{Operation, Overlay};
 use crate::sphere::{Course, Piece, each_piece, ring_area};
-use geo::{Coord, CoordsIter, LineString, Polygon};
+use geo_types::{Coord, LineString, Polygon};
 
 const CORNERS: [(f64, f64); 5] = [(-180.0, -90.0), (180.0, -90.0), (180.0, 90.0), (-180.0, 90.0), (-180.0, -90.0)];
 
@@ -45,7 +45,7 @@ pub(super) fn add_outline(overlay: &mut Overlay, points: &[Coord], poles: Poles,
 }
 
 pub(super) fn clipped(polygons: Vec<Polygon>, meter: &mut Meter) -> Result<Vec<Polygon>> {
-    if polygons.iter().flat_map(Polygon::exterior_coords_iter).all(|point| point.x.abs() <= 180.0) {
+    if polygons.iter().flat_map(Polygon::exterior).all(|point| point.x.abs() <= 180.0) {
         return Ok(polygons);
     }
     let mut overlay = Overlay::default();

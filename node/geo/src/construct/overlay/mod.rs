@@ -16,7 +16,7 @@ pub(super) use noding::{BOX_STEPS, PAIR_STEPS};
 use super::exact::{clean, order};
 use super::{Meter, Parts, Pieces};
 use crate::{Geometry, Result};
-use geo::{Coord, Polygon, Rect};
+use geo_types::{Coord, Polygon, Rect};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Operation {

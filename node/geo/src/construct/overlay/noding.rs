@@ -8,7 +8,7 @@ use super::{Edge, Probe};
 use crate::construct::Meter;
 use crate::construct::exact::{bounds, crossing, determinant, dot, is_on, order, side};
 use crate::{BoxTree, Error, Result};
-use geo::Coord;
+use geo_types::Coord;
 
 /// Steps to put a box into a tree, or to search for it.
 pub(in crate::construct) const BOX_STEPS: usize = 200;

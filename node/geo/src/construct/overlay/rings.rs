@@ -7,7 +7,7 @@ use super::select::Selection;
 use crate::Result;
 use crate::construct::Meter;
 use crate::construct::exact::{order, side};
-use geo::{Coord, LineString, Polygon};
+use geo_types::{Coord, LineString, Polygon};
 use std::cmp::Ordering;
 
 /// Steps to sort an edge, and to find the next one.

@@ -6,7 +6,7 @@ use super::{Edge, Fill, Operation, Probe};
 use crate::Result;
 use crate::construct::Meter;
 use crate::construct::exact::order;
-use geo::{Coord, LineString};
+use geo_types::{Coord, LineString};
 
 pub(super) struct Selection<'a> {
     pub edges: &'a [Edge],

@@ -8,7 +8,7 @@ use super::{Edge, Probe};
 use crate::Result;
 use crate::construct::Meter;
 use crate::construct::exact::{order, side};
-use geo::Coord;
+use geo_types::Coord;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::ops::Range;
