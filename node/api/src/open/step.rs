@@ -6,7 +6,7 @@
 //! Small steps are also kept as they came, so that a commit can plan them again after a conflict.
 
 use super::Transaction;
-use crate::update::{Planner, Searched, refusal};
+use crate::update::{Planner, SearchAt, Searched, refusal};
 use crate::write::{Collected, Parts, Sender};
 use beam_engine::{ChangesSoFar, Draft, Held, Memory, Step, edit_reads};
 use beam_fanout::exposure::Origin;
@@ -178,9 +178,13 @@ impl Transaction {
             progress.draft = draft.step(Step::Update(&update), &source, limits, &updates.env).await.map_err(refusal)?;
 
             let is_union = request.options.union_default_graph.or(choices.need_settings().then_some(settings.is_union));
-            let searched =
-                Searched { update: &update, changes: ChangesSoFar::Open(&progress.draft), rights, read: at, is_union };
-            progress.kept_in = updates.graph_that_keeps(searched, &request.options, deadline).await;
+            progress.kept_in = None;
+            if updates.may_have_notice(&update, &request.options, is_union, at, deadline).await {
+                let changes = ChangesSoFar::Open(&progress.draft);
+                let searched = Searched { update: &update, options: &request.options, changes, rights };
+                let search_at = progress.read.map_or(SearchAt::Latest, SearchAt::Version);
+                progress.kept_in = updates.graph_that_keeps(searched, search_at, deadline).await;
+            }
             Ok(())
         };
         updates.contained(exposure, planning.boxed()).await

@@ -16,7 +16,7 @@ mod notice;
 mod plan;
 mod unwritten;
 
-pub(crate) use notice::Searched;
+pub(crate) use notice::{SearchAt, Searched};
 pub(crate) use plan::{Facts, Planner, refusal};
 
 use crate::settings::Settings;
@@ -35,9 +35,10 @@ use beam_wire::message::condition::Condition;
 use beam_wire::message::request::{ApiModify, UpdateOptions, UpdateReply};
 use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
-use beam_wire::{CallError, Code, LogIndex, Term, Version};
+use beam_wire::{CallError, Code, LogIndex, Version};
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
+use notice::Notice;
 use plan::{Counts, Snapshot};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -161,13 +162,14 @@ impl Updates {
             asked: Asked { web: web.as_ref(), ..asked },
             guess: None,
             counts: None,
-            kept_in: None,
+            notice: Notice::None,
         };
         let written = self.writes.commit(&mut route, order).await?;
 
         let effect = if *counted { Box::pin(route.effect(&written)).await } else { None };
         let outcome = Outcome { version: written.version, attempts: written.plans };
-        Ok(UpdateReply { outcome, effect, kept_in: route.kept_in })
+        let kept_in = self.finish_notice(route.notice, &update, &request.options, &written, deadline).await;
+        Ok(UpdateReply { outcome, effect, kept_in })
     }
 
     /// How many facts the update has changed when it was committed at a version. None if they can't be counted any more.
@@ -213,8 +215,8 @@ struct Updating<'a> {
     /// The version of the last plan, if it was a guess or clears graphs: later writes may then change the counts.
     guess: Option<Version>,
     counts: Option<Box<Counts>>,
-    /// See [`UpdateReply::kept_in`].
-    kept_in: Option<Term>,
+    /// The notice of the last plan.
+    notice: Notice,
 }
 
 impl Route for Updating<'_> {
@@ -230,7 +232,7 @@ impl Route for Updating<'_> {
 
             self.guess = (is_guess || matches!(planned.facts, Facts::Large(..))).then_some(read);
             self.counts = planned.counts;
-            self.kept_in = planned.kept_in;
+            self.notice = planned.notice;
             Ok(match planned.facts {
                 Facts::None => Plan::Nothing(read),
                 Facts::Entry(write) => Plan::Write(write),

@@ -1,11 +1,11 @@
 //! Chooses the version that an update reads, and plans its changes there.
 
-use super::notice::Searched;
+use super::notice::Notice;
 use super::unwritten::end_of_step;
 use super::{Asked, Updates, count, invalid_term};
 use crate::admit::Admitted;
 use crate::write::{PlannedWrite, Sender};
-use beam_engine::{ChangedFacts, Changes, ChangesSoFar, Large, Limits, QueryError, Update, plan_update};
+use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, Update, plan_update};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Bulk};
@@ -17,7 +17,7 @@ use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::settings::QuerySettings;
-use beam_wire::{CallError, Code, Position, Term, TransactionId, Version};
+use beam_wire::{CallError, Code, Position, TransactionId, Version};
 use futures::FutureExt;
 use std::pin::pin;
 use tokio::time::Instant;
@@ -47,8 +47,7 @@ pub(crate) struct Planner<'a> {
 pub(super) struct Planned {
     pub facts: Facts,
     pub counts: Option<Box<Counts>>,
-    /// A named graph that keeps facts which the update seems to delete.
-    pub kept_in: Option<Term>,
+    pub notice: Notice,
 }
 
 pub(crate) enum Facts {
@@ -155,16 +154,17 @@ impl Updates {
         let (changes, settings) = asked.before_writing(&self.env, planned_by, planning).await?;
 
         let is_union = options.union_default_graph.or(choices.need_settings().then_some(settings.is_union));
-        let searched =
-            Searched { update, changes: ChangesSoFar::Finished(&changes), rights: &limits.rights, read, is_union };
-        let kept_in = self.graph_that_keeps(searched, options, deadline).await;
+        let notice = match self.may_have_notice(update, options, is_union, read, deadline).await {
+            true => self.plan_notice(update, options, &changes, &limits.rights, deadline).await,
+            false => Notice::None,
+        };
 
         let check = || has_no_effect(&changes, &source).boxed();
         if condition.is_none() && asked.before_writing(&self.env, planned_by, check()).await? {
-            return Ok(Planned { facts: Facts::None, counts: None, kept_in });
+            return Ok(Planned { facts: Facts::None, counts: None, notice });
         }
         let counts = if *counted { Box::pin(self.counts(&changes, &source, &limits)).await? } else { None };
-        Ok(Planned { facts: Facts::of(changes, request.id, condition.as_ref(), read, takes_bulks)?, counts, kept_in })
+        Ok(Planned { facts: Facts::of(changes, request.id, condition.as_ref(), read, takes_bulks)?, counts, notice })
     }
 
     /// Waits for a slot in which to plan changes at a version.

@@ -4,7 +4,9 @@
 //! [`replace`] shows that replacing a graph touches only the facts that it changes.
 
 mod clears;
+mod loads;
 mod long_facts;
+mod notices;
 mod replace;
 mod routes;
 mod rules;

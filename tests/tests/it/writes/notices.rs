@@ -1,0 +1,72 @@
+//! A delete without a graph reports the named graph that keeps its triple, however recently that was written.
+
+use super::site::{ENTRY_FACTS, PATIENCE};
+use anyhow::{Result, ensure};
+use beam_client::{Client, Notice, Statement, Term};
+use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_wire::env::sim::SimWorld;
+use beam_wire::env::{Size, Sizes};
+
+/// The ways in which a delete is sent.
+#[derive(Clone, Copy, Debug)]
+enum Delete {
+    Data,
+    Counted,
+    /// The triple is not among the facts that the update reads, so a stale read causes no conflict.
+    AfterReading,
+    /// The triples do not fit into one entry.
+    Large,
+    InOpenTransaction,
+}
+
+impl Delete {
+    async fn notice(self, client: &Client, triple: &str) -> Result<Option<Notice>> {
+        let update = match self {
+            Delete::Data | Delete::Counted | Delete::InOpenTransaction => format!("DELETE DATA {{ {triple} }}"),
+            Delete::AfterReading => format!("DELETE {{ {triple} }} WHERE {{ <urn:old> <urn:old> ?o }}"),
+            Delete::Large => {
+                let others: String = (0..2 * ENTRY_FACTS).map(|n| format!("<urn:other> <urn:p> {n} . ")).collect();
+                format!("DELETE DATA {{ {others} {triple} }}")
+            }
+        };
+        let statement = Statement::new(&update).union_default_graph(true);
+
+        if let Delete::InOpenTransaction = self {
+            let transaction = client.begin().await?;
+            let notice = transaction.update_statement(&statement).await?;
+            transaction.commit().await?;
+            return Ok(notice);
+        }
+        Ok(client.update_with_report(&statement, None, matches!(self, Delete::Counted)).await?.notice)
+    }
+}
+
+/// Each write goes to one datacenter, and the delete at once to another, whose nodes have yet to hear of that write.
+#[test]
+fn a_notice_follows_the_last_acknowledged_write() {
+    with_large_stack(|| SimWorld::run(1, deletes_follow_writes));
+}
+
+async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
+    let world = world.with_sizes(Sizes::default().with(Size::EntryFacts, ENTRY_FACTS));
+    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let clients = cluster.clients(PATIENCE).await?;
+    let [writer, deleter] = [0, 2].map(|number| &clients[&cluster.topology.datacenters[number]]);
+    writer.update("INSERT DATA { <urn:old> <urn:old> 1 }").await?;
+
+    let kept = Some(Notice::KeptInNamedGraph { graph: Term::Iri("urn:g".into()) });
+    let mut wrong = Vec::new();
+    for delete in [Delete::Data, Delete::Counted, Delete::AfterReading, Delete::Large, Delete::InOpenTransaction] {
+        let triple = format!("<urn:{delete:?}> <urn:p> 1");
+        for (write, expected) in [("INSERT", &kept), ("DELETE", &None)] {
+            cluster.env().sleep(seconds(1)).await;
+            writer.update(&format!("{write} DATA {{ GRAPH <urn:g> {{ {triple} }} }}")).await?;
+            let notice = delete.notice(deleter, &triple).await?;
+            if notice != *expected {
+                wrong.push(format!("{delete:?} after {write}: {notice:?}"));
+            }
+        }
+    }
+    ensure!(wrong.is_empty(), "{wrong:#?}");
+    Ok(())
+}
