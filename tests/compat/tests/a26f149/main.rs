@@ -3,7 +3,9 @@
 
 mod cluster;
 mod format4;
+mod released;
 mod released_40c6d41e;
+mod released_be7b15a6;
 mod restore_from;
 mod stopped;
 mod stored;

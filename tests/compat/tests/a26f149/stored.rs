@@ -53,6 +53,9 @@ pub const RELEASED_99F5686: Sample = Sample("../../../shared/compat/99f5686");
 /// What commit 40c6d41e has stored. It is beside the repository, too.
 pub const RELEASED_40C6D41E: Sample = Sample("../../../shared/compat/40c6d41e");
 
+/// What commit be7b15a6 has stored, also beside the repository.
+pub const RELEASED_BE7B15A6: Sample = Sample("../../../shared/compat/be7b15a6");
+
 impl Sample {
     /// Returns the sample if its folder exists, and otherwise reports the test as skipped.
     pub fn or_skip(self) -> Option<Sample> {
