@@ -1,6 +1,6 @@
 //! What the simulator (`tests/sim/`) sees inside nodes and clients, and the bugs that it can plant there.
 //!
-//! Without the feature `probe`, which only the simulator turns on, all functions here do nothing, and the compiler removes the code
+//! Without the feature `probe`, which only the simulator and tests turn on, all functions here do nothing, and the compiler removes the code
 //! of the bugs. With it, they still do nothing until a thread sets its [`Observer`].
 
 use crate::message::log::Entry;
@@ -22,6 +22,7 @@ macro_rules! listed {
         }
     };
 }
+pub(crate) use listed;
 
 listed! {
     /// A mistake that the simulator must find. `beam-sim --find` searches a seed for each.

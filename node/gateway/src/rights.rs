@@ -5,6 +5,7 @@ use super::problem::Problem;
 use beam_client::{GraphSet, SETTINGS_GRAPH, SHAPES_GRAPH, Statement};
 use beam_engine::graph_name;
 use beam_wire::database::Grant;
+use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::{ClientRole, DatabaseName, Term};
 
 /// A right that is not about one graph of the caller's choice.
@@ -101,6 +102,9 @@ impl Caller {
     pub fn may_read(&self, graph: Option<&Term>) -> Result<(), Problem> {
         if matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH) {
             self.check_settings()?;
+        }
+        if is_mutated(Mutant::ReadListUnchecked) {
+            return Ok(());
         }
         self.check_graph("read", self.read.as_ref(), graph)
     }

@@ -12,6 +12,7 @@ use super::rights::Right;
 use super::version::{Session, resolve};
 use beam_client::{BulkTransaction, ClientError, Condition, Effect, Notice, Statement};
 use beam_wire::command::AccessPath;
+use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::resilience::Backoff;
 use beam_wire::{Code, Position, TransactionId, Version};
 use hyper::StatusCode;
@@ -112,6 +113,9 @@ impl<'a> Write<'a> {
         };
         // The earlier request itself may be why the preconditions no longer hold.
         let unchanged = if earlier.is_none() { self.precondition.check(self.exchange, now).await? } else { None };
+        if is_mutated(Mutant::PreconditionNotCommitted) {
+            return Ok(Look { version: now.version, earlier, unchanged: None });
+        }
         Ok(Look { version: now.version, earlier, unchanged })
     }
 

@@ -12,6 +12,7 @@ use crate::plan::{Aggregation, Consumer, Function, Group, Modifier, Node, Partia
 use crate::rewrite::{Optimization, instead_of_function};
 use beam_functions::Aggregate;
 use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
+use beam_wire::mutant::{Mutant, is_mutated};
 use oxrdf::Variable;
 use std::collections::HashSet;
 
@@ -43,7 +44,7 @@ impl Compiler<'_> {
         if self.optimizes(Optimization::DistinctBeforeSort)
             && let Pattern::Project(inner, variables) = pattern
             && let Pattern::OrderBy(inner, keys) = &**inner
-            && are_selected(keys, variables)
+            && (are_selected(keys, variables) || is_mutated(Mutant::DistinctBeforeAnySort))
         {
             let block = if self.survey(pattern).is_some() {
                 self.pattern(&Pattern::Distinct(Pattern::Project(inner.clone(), variables.clone()).into()))?
@@ -94,6 +95,9 @@ impl Compiler<'_> {
                 && let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input
             {
                 sort.limit = skip.saturating_add(take);
+                if is_mutated(Mutant::TopKIgnoresOffset) {
+                    sort.limit = take;
+                }
                 match &mut **input {
                     _ if sort.limit > this.cx.full_rows() || this.cx.options.repeatable => {}
                     Node::Join(join) => join.set_consumer(Consumer::Top(sort.clone())),
