@@ -2,12 +2,29 @@
 # Builds the image of $BEAM, and runs a node as docs/deploy/containers.md does, with a network and an image store of its own.
 # BEAM_ROOTFS, the absolute path of a Debian root directory, replaces the base image of the registry.
 source "$(dirname "$0")/lib.sh"
-needs podman ip nsenter
+needs podman runc ip nsenter
 [[ $EUID -eq 0 ]] || skip "it needs root"
+
+# By default podman raises the limits of a container, which needs CAP_SYS_RESOURCE. Here they stay within those of podman itself,
+# which lowers its limit of processes to pid_max. Unlike crun, runc supports machines that mix both versions of cgroups.
+files=$(ulimit -Hn) processes=$({ ulimit -Hu; cat /proc/sys/kernel/pid_max; } | grep -v unlimited | sort -n | sed -n 1p)
+export CONTAINERS_CONF=$work/containers.conf
+cat >"$CONTAINERS_CONF" <<END
+[containers]
+cgroups = "no-conmon"
+default_ulimits = ["nofile=$files:$files", "nproc=$processes:$processes"]
+[engine]
+cgroup_manager = "cgroupfs"
+runtime = "runc"
+END
 
 network=beam-container-$$
 engine=("$(command -v podman)" --root "$work/store" --runroot "$work/run")
-podman() { nsenter --net="/run/netns/$network" "${engine[@]}" "$@"; }
+podman() {
+    # With a relative parent, a container stays within the cgroups of this process, and leaves none behind.
+    [[ $1 != run ]] || set -- run --cgroup-parent . "${@:2}"
+    nsenter --net="/run/netns/$network" "${engine[@]}" "$@"
+}
 clean_up() {
     podman rm --all --force >/dev/null
     umount --quiet "$work/store/overlay"

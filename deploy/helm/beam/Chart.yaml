@@ -2,8 +2,8 @@ apiVersion: v2
 name: beam
 description: One datacenter of Beam, an RDF database with SPARQL that survives the loss of a datacenter
 type: application
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.28.0-0"
 annotations:
   licenses: Apache-2.0

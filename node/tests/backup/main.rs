@@ -1,6 +1,6 @@
 //! Continuous backups as docs/recover/backup.md shows them: real processes, with a directory and with a real S3 server.
 //!
-//! `BEAM_TEST_S3` is the endpoint of such a server on loopback, with the bucket `backups` and the keys below. `.ci/run` starts one.
+//! `BEAM_TEST_S3` is the endpoint of such a server on loopback, with the bucket `backups` and the keys below. `.ci/long` starts one.
 
 mod databases;
 mod fail_over;
@@ -88,6 +88,7 @@ fn a_backup_in_a_directory_is_followed_drilled_pruned_and_restored() {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn a_backup_in_s3_is_followed_drilled_pruned_and_restored() {
     let Some((url, variables)) = s3("life") else { return };
     whole_life(&url, variables);
@@ -180,6 +181,7 @@ fn over_http(site: &Site, url: &str) {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn a_store_that_refuses_is_explained() {
     let Some((url, mut variables)) = s3("refused") else { return };
     let site = Site::new(&variables);

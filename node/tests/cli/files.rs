@@ -2,8 +2,9 @@
 
 use crate::{Cluster, count};
 use beam_testbed::output::{fails, succeeds, text};
-use std::process::{Command, Output, Stdio};
-use std::time::Duration;
+use beam_testbed::{Process, eventually};
+use rustix::process::Signal;
+use std::process::Output;
 
 /// Files as people have them: marked, compressed, relative, in directories, partly invalid, empty.
 #[test]
@@ -75,21 +76,27 @@ fn interrupted_loads_go_on() {
     let facts: String = (0..FACTS).map(|i| format!("_:b{i} <urn:p> \"{i}\" .\n")).collect();
     cluster.file("facts.nt", &facts);
     let load = ["load", "facts.nt"];
+    // It commits one fact at a time, so that most of the file is left when the test sees the first new ones.
     let begun = || {
-        // One fact at a time, so that it takes long.
+        let before: usize = count(&cluster).parse().unwrap();
         let slowly = ["--batch", "1", "--in-flight", "1"];
-        let mut process = cluster.home.command(&load).args(slowly).stderr(Stdio::piped()).spawn().unwrap();
-        std::thread::sleep(Duration::from_secs(3));
-        assert!(process.try_wait().unwrap().is_none(), "the load was too quick");
+        let process = Process::spawn(cluster.home.command(&load).args(slowly)).unwrap();
+        let loaded = || count(&cluster).parse::<usize>().unwrap();
+        eventually("the load has committed facts").sees_blocking(loaded, |loaded| *loaded > before + 2).unwrap();
         process
     };
-    let process = begun();
-    let interrupted = Command::new("kill").args(["-INT", &process.id().to_string()]).status().unwrap();
-    assert!(interrupted.success());
-    fails(&process.wait_with_output().unwrap(), 130, &["interrupted after", "Run the same command again"]);
+
+    let mut process = begun();
+    process.signal(Signal::INT).unwrap();
+    let ended = eventually("the load ends").sees_blocking(|| process.exit_status(), Option::is_some).unwrap();
+    assert_eq!(ended.and_then(|status| status.code()), Some(130), "{process}");
+    for words in ["interrupted after", "Run the same command again"] {
+        assert!(process.output().contains(words), "{process}");
+    }
+
     let mut process = begun();
     process.kill().unwrap();
-    assert!(text(&process.wait_with_output().unwrap()).contains("going on after"));
+    assert!(process.output().contains("going on after"), "{process}");
 
     cluster.kill();
     let gone = cluster.beam(&["load", "facts.nt", "--timeout", "2"]);

@@ -22,6 +22,7 @@ fn python() -> String {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn duckdb_reads_each_kind_of_term() {
     let has_duckdb = std::process::Command::new(python()).args(["-c", "import duckdb"]).output();
     if !has_duckdb.is_ok_and(|output| output.status.success()) {

@@ -16,6 +16,7 @@ use beam_rdf::convert::from_quad;
 use beam_testbed::SIZES_OF_REQUESTS;
 use beam_wire::Code;
 use beam_wire::env::Sizes;
+use beam_wire::env::sim::seeds;
 use futures::future::{join_all, try_join_all};
 use oxrdf::Quad;
 use rand::Rng;
@@ -32,18 +33,11 @@ const UPDATES: usize = 12;
 /// With this memory, a query over a few hundred facts spills, releases ids and does without hash tables.
 const LITTLE_MEMORY_BYTES: u64 = 64 << 10;
 
-fn seeds() -> Range<u64> {
-    std::env::var("BEAM_SEEDS").map_or(SEEDS, |text| {
-        let range = text.split_once("..").and_then(|(start, end)| Some(start.parse().ok()?..end.parse().ok()?));
-        range.expect("BEAM_SEEDS must be a range such as 100..200")
-    })
-}
-
 /// Without a cluster, many more queries take the same time. That finds the rare faults of the compiler.
 #[test]
 fn the_engine_alone_has_the_results_of_the_model() {
     let mut failures = 0;
-    for seed in seeds() {
+    for seed in seeds(SEEDS) {
         let mut generator = Generator::new(seed);
         let model = Model { quads: generator.facts(30, 5), is_union: false };
         let mut engine = Memory::new(model.quads.clone());
@@ -69,10 +63,9 @@ fn the_engine_alone_has_the_results_of_the_model() {
 
 #[test]
 fn clusters_have_the_results_of_the_model() {
-    let seeds = seeds();
     let mut totals = Totals::default();
     let mut unreached = SIZES_OF_REQUESTS.to_vec();
-    for seed in seeds.clone() {
+    for seed in seeds(SEEDS) {
         run(async {
             let mut trial = Trial::start(seed, &mut totals).await?;
             if let Err(error) = Box::pin(trial.run()).await {
@@ -90,7 +83,8 @@ fn clusters_have_the_results_of_the_model() {
     assert_eq!(totals.failures, 0, "the output above has the requests");
     assert!(totals.queries_with_rows * 2 > totals.queries, "most queries have no rows: {totals:?}");
     assert!(totals.out_of_memory * 4 < totals.with_little_memory, "too many queries lack memory: {totals:?}");
-    assert!(seeds != SEEDS || unreached.is_empty(), "no request has reached {unreached:?}");
+    let has_usual_seeds = seeds(SEEDS).take(SEEDS.count()).eq(SEEDS);
+    assert!(!has_usual_seeds || unreached.is_empty(), "no request has reached {unreached:?}");
 }
 
 #[derive(Debug, Default)]

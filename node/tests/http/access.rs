@@ -224,6 +224,7 @@ fn rights_on_graphs_hold_whatever_the_text_says() {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn tls_has_both_http_versions_client_certificates_and_renewal() {
     if !is_installed("curl") {
         return skip("TLS", "curl is not installed");

@@ -289,6 +289,7 @@ fn peak_mib(process: &Process) -> u64 {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn behind_nginx_a_copy_equals_the_export_after_gateways_and_a_datacenter_were_killed() {
     let Some(program) = installed("nginx") else { return skip("nginx", "it is not installed") };
     let nodes = TopologyBuilder::new(&["va", "or", "ie"]).everywhere("all", &[Role::Log, Role::View, Role::Api]);

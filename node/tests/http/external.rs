@@ -41,31 +41,37 @@ fn run_script(path: &str, home: &Home, token: &str) {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn curl() {
     script("tests/clients/curl.sh");
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn rdflib() {
     script("tests/clients/rdflib.sh");
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn python_client() {
     run("the client for Python", Command::new(source("tests/clients/python.sh")).env("BEAM", BEAM));
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn sparqlwrapper() {
     script("tests/clients/sparqlwrapper.sh");
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn shapely_and_pyproj() {
     script("tests/clients/shapely.sh");
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn mcp() {
     let home = Home::small();
     let beam = Server::start(&mut home.command("dev --http 127.0.0.1:0 --mcp-writes")).serving();
@@ -80,6 +86,7 @@ fn mcp() {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn clients_of_rdf4j_and_graphdb() {
     let home = Home::small();
     let _cluster = home.dev();
@@ -89,16 +96,19 @@ fn clients_of_rdf4j_and_graphdb() {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn comunica() {
     script("tests/clients/comunica.sh");
 }
 
 #[test]
+#[ignore = ".ci/long browsers"]
 fn yasgui() {
     script("tests/clients/yasgui.sh");
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn jena() {
     let home = Home::small();
     let _cluster = with_sample(&home);
@@ -107,17 +117,20 @@ fn jena() {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn identity_provider() {
     let origin = format!("http://{}", free_address().unwrap());
     run("sign-on", Command::new(source("tests/clients/sign-on.sh")).envs([("BEAM", BEAM), ("BEAM_ORIGIN", &origin)]));
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn prometheus() {
     script("tests/deploy/monitoring.sh");
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn debian_package() {
     run("the Debian package", Command::new(source("tests/deploy/package.sh")).env("BEAM", BEAM));
 }
@@ -126,11 +139,13 @@ fn debian_package() {
 const SUITES_THAT_ADMINISTER: [&str; 4] = ["cluster", "databases", "history", "shapes"];
 
 #[test]
+#[ignore = ".ci/long browsers"]
 fn web_page_administers() {
     run_browser_suites(|suite| SUITES_THAT_ADMINISTER.contains(&suite));
 }
 
 #[test]
+#[ignore = ".ci/long browsers"]
 fn web_page_queries() {
     run_browser_suites(|suite| !SUITES_THAT_ADMINISTER.contains(&suite));
 }

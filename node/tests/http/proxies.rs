@@ -58,6 +58,7 @@ fn passes_only_whole_results(url: &str) {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn behind_nginx_a_result_is_whole_or_an_error() {
     let Some(program) = installed("nginx") else { return skip("nginx", "it is not installed") };
     let home = Home::small();
@@ -80,6 +81,7 @@ fn behind_nginx_a_result_is_whole_or_an_error() {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn behind_haproxy_a_gateway_stops_without_a_failed_request() {
     let Some(haproxy) = installed("haproxy") else { return skip("HAProxy", "it is not installed") };
     let home = Home::small();

@@ -219,11 +219,6 @@ pub fn rows(database: &dyn Database, pattern: &str) -> Vec<String> {
     sorted(database.query(&select(pattern), None).expect(pattern).1)
 }
 
-/// The amount of generated work: `usual`, or `long` if the variable `BEAM_SEEDS` is set.
-pub fn amount<T>(usual: T, long: T) -> T {
-    if std::env::var_os("BEAM_SEEDS").is_some() { long } else { usual }
-}
-
 /// The seed of generated input. It is that of the property tests, so one variable gives all of them other cases.
 pub fn seed() -> u64 {
     std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a seed is a number"))

@@ -1,10 +1,11 @@
 //! Clusters give the results of the oracle.
 
-use crate::cluster::{Cluster, amount, sorted};
+use crate::cluster::{Cluster, sorted};
 use beam_client::{Position, Scope, Statement};
 use beam_engine::testing::differential::{compare, difference, iri};
 use beam_engine::testing::{Database, Memory, values};
 use beam_wire::env::Size;
+use beam_wire::env::sim::amount;
 use oxrdf::{Dataset, GraphName, Quad};
 use std::collections::HashSet;
 

@@ -2,7 +2,7 @@
 //!
 //! The patterns ask about named individuals, classes and properties, because blank nodes have other labels there.
 
-use crate::cluster::{Cluster, PREFIXES, amount, rows};
+use crate::cluster::{Cluster, PREFIXES, rows};
 use crate::inference::numbered;
 use beam_engine::testing::Memory;
 use beam_testbed::output::succeeds;
@@ -64,14 +64,14 @@ const PATTERNS: [&str; 25] = [
 ];
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn random_ontologies_agree_with_owlrl() {
     let python = std::env::var("BEAM_PYTHON").unwrap_or("python3".into());
     if !Command::new(&python).args(["-c", "import owlrl"]).output().is_ok_and(|output| output.status.success()) {
         return beam_testbed::skip("owlrl", "it is not installed: see tests/clients/install.sh");
     }
     let random = &mut StdRng::seed_from_u64(crate::cluster::seed());
-    let mut documents = Vec::from_iter((0..ONTOLOGIES).map(|number| document(number, random)));
-    documents.truncate(amount(ONTOLOGIES / 2, ONTOLOGIES));
+    let documents = Vec::from_iter((0..ONTOLOGIES).map(|number| document(number, random)));
     let turtle = documents.iter().map(|facts| format!("{PREFIXES} {facts}"));
     let closures =
         succeeds(&Command::new(python).args(["-c", include_str!("owl_rl.py")]).args(turtle).output().unwrap());

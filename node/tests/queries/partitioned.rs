@@ -1,10 +1,11 @@
 //! Work that finishes in the views has the results of the oracle, and sends little.
 
-use crate::cluster::{Cluster, amount};
+use crate::cluster::Cluster;
 use beam_client::Position;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::{difference, iri};
 use beam_wire::Partitioning;
+use beam_wire::env::sim::amount;
 use beam_wire::env::{Size, Sizes};
 use oxrdf::{Dataset, GraphName, Literal, Quad, Term, Triple};
 use rand::rngs::StdRng;

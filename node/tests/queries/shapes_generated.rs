@@ -1,11 +1,12 @@
 //! A generated write is refused exactly if its version would not conform as a whole, under generated and published shapes.
 
-use crate::cluster::{Cluster, amount, seed};
+use crate::cluster::{Cluster, seed};
 use crate::inference::numbered;
 use crate::shapes::{stored, validate};
 use beam_client::{Builder, ClientError, SHAPES_GRAPH, Term};
 use beam_engine::testing::{Database, w3c};
 use beam_wire::env::Sizes;
+use beam_wire::env::sim::amount;
 use beam_wire::shacl::SH;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng, rngs::StdRng};

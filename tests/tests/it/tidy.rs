@@ -72,9 +72,13 @@ const FLOORS: [&[&str]; 10] = [
     &["node"],
 ];
 
+fn manifest(directory: &str) -> String {
+    fs::read_to_string(root().join(directory).join("Cargo.toml")).unwrap()
+}
+
 /// The crates of Beam that a crate depends on, apart from its tests.
 fn dependencies(directory: &str) -> Vec<String> {
-    let manifest = fs::read_to_string(root().join(directory).join("Cargo.toml")).unwrap();
+    let manifest = manifest(directory);
     let section = manifest.lines().skip_while(|line| *line != "[dependencies]").skip(1);
     let names = section.take_while(|line| !line.starts_with('[')).filter_map(|line| line.strip_prefix("beam-"));
     names.filter_map(|line| line.split(['.', ' ']).next()).map(String::from).collect()
@@ -180,11 +184,38 @@ fn every_select_is_biased() {
 }
 
 #[test]
-fn only_the_simulator_turns_probes_on() {
+fn only_tests_and_the_simulator_turn_probes_on() {
     for directory in FLOORS.concat().into_iter().chain([".", "bench", "tests", "tests/testbed"]) {
-        let manifest = fs::read_to_string(root().join(directory).join("Cargo.toml")).unwrap();
-        assert!(!manifest.contains("probe\""), "{directory} would put the code of planted bugs into a release");
+        let manifest = manifest(directory);
+        let mut released = manifest.split("\n[").filter(|section| !section.starts_with("dev-dependencies]"));
+        let has_probes = released.any(|section| section.contains("probe\""));
+        assert!(!has_probes, "{directory} would put the code of planted bugs into a release");
     }
+}
+
+/// Rustdoc takes seconds to find that a crate has no examples, so most crates turn its tests off.
+#[test]
+fn examples_in_comments_are_tested() {
+    let mut untested = Vec::new();
+    for directory in FLOORS.concat().into_iter().filter(|directory| manifest(directory).contains("doctest = false")) {
+        for (file, text) in sources(&format!("{directory}/src")) {
+            let comments = text.lines().filter_map(|line| line.trim().strip_prefix("///").or(line.strip_prefix("//!")));
+            let fences = comments.filter_map(|comment| comment.trim().strip_prefix("```"));
+            if fences.step_by(2).any(|language| ["", "rust", "no_run"].contains(&language)) {
+                untested.push(file);
+            }
+        }
+    }
+    assert_none("remove `doctest = false` from the crate of an example", untested);
+}
+
+/// A release calls the copies of generic code that its libraries have compiled, so one unoptimised library slows down other crates.
+#[test]
+fn a_release_has_no_unoptimised_package() {
+    let manifest = manifest(".");
+    let released = manifest.split("\n[").filter(|section| !section.starts_with("profile.dev"));
+    let unoptimised = released.flat_map(str::lines).filter(|line| line.contains("opt-level = 0"));
+    assert_none("give a package of a release at least the level 1", unoptimised.map(String::from).collect());
 }
 
 /// The tests of the workspace turn the feature `sim` on for all crates, so only a release build would miss it.
@@ -205,6 +236,16 @@ fn every_planted_bug_is_the_condition_of_an_if() {
 
     uses.retain(|line| !line.split_once("is_planted").is_some_and(|(before, _)| before.contains(" if ")));
     assert_none("write a planted bug as `if is_planted(…) { … }`", uses);
+}
+
+#[test]
+fn every_mutant_has_code_and_a_test_that_finds_it() {
+    let finders = fs::read_to_string(root().join(".ci/long")).unwrap();
+    for mutant in beam_wire::mutant::Mutant::ALL {
+        let call = format!("is_mutated(Mutant::{mutant:?})");
+        assert!(!violations(&product(), &[&call], &[]).is_empty(), "no code has the mutant {mutant:?}");
+        assert!(finders.contains(&format!("[{mutant:?}]=")), ".ci/long names no test for {mutant:?}");
+    }
 }
 
 #[test]

@@ -55,10 +55,10 @@ async fn look(disk: &SimDisk) -> Seen {
     }
 }
 
-/// Flips one bit at a time, in one of `every` bytes that are not zero, and in some zeros. Without the variable `BEAM_SEEDS`,
-/// it takes a third of these places.
+/// Flips one bit at a time, in one of `every` bytes that are not zero, and in some zeros. The quick tier takes a third
+/// of these places.
 async fn damage_everywhere(closed: bool, journal_blocks: u64, every: usize) {
-    let step = if std::env::var_os("BEAM_SEEDS").is_some() { 1 } else { 3 };
+    let step = beam_wire::env::sim::amount(3, 1);
     let intact = log(closed, journal_blocks).await;
     assert_eq!(look(&intact.copy()).await, Seen::Unchanged);
     let (mut found, mut harmless) = (0, 0);

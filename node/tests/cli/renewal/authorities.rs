@@ -41,6 +41,7 @@ fn status(home: &Home) -> String {
 }
 
 #[test]
+#[ignore = ".ci/long clients"]
 fn certificates_of_another_authority_work_with_each_kind_of_key() {
     if Command::new("openssl").arg("version").output().is_err() {
         return skip("certificates of another authority", "openssl is not installed");

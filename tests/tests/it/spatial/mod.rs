@@ -1,6 +1,6 @@
 //! GeoSPARQL on whole clusters: a spatial index changes no answer, and respects rights, databases and transactions.
 //!
-//! Each stage of a story runs only a share of its queries. With `BEAM_SEEDS=1`, each runs all of them, which takes a minute.
+//! Each stage of a story runs only a share of its queries. In `.ci/long seeds`, each runs all of them.
 
 mod border;
 mod generated;
@@ -39,7 +39,7 @@ fn run(partitions: u32, story: impl AsyncFnOnce(SimCluster, Client) -> Result<()
 
 /// Whether the query with a number runs in a stage. Any `stages` consecutive ones run all queries.
 fn is_in_share(number: usize, stage: usize, stages: usize) -> bool {
-    number % stages == stage % stages || std::env::var_os("BEAM_SEEDS").is_some()
+    beam_wire::env::sim::amount(number % stages == stage % stages, true)
 }
 
 /// A log node, an api node, and one view for each partition.

@@ -13,7 +13,7 @@ mod seeds;
 
 pub use host::{Pause, SimHost, Work};
 pub use net::{Bottleneck, Link, SimNet, Trace};
-pub use seeds::{Seeds, seeds};
+pub use seeds::{Seeds, amount, seeds};
 
 use super::Sizes;
 use super::random::RandomSource;

@@ -1,17 +1,26 @@
-//! The seeds of randomized tests, and how to repeat the one that failed.
+//! The seeds of randomized tests, how much they generate, and how to repeat the seed that failed.
 
 use std::ops::Range;
 
 /// Iterates over the seeds of a randomized test: `default`, or those of the environment variable `BEAM_SEEDS`, which is `SEED` or
-/// `FROM..TO`. If the test panics in the loop, this prints the command that repeats the seed.
+/// `FROM..TO`. With `BEAM_LONG`, there are three times as many as in `default`. If the test panics in the loop, this prints the command
+/// that repeats the seed.
 ///
 /// # Panics
 ///
 /// If `BEAM_SEEDS` is neither.
 pub fn seeds(default: Range<u64>) -> Seeds {
+    let default = default.start..default.start + (default.end - default.start) * amount(1, 3);
     let requested = std::env::var("BEAM_SEEDS").ok();
     let seeds = requested.map_or(Some(default), |text| parse(&text)).expect("BEAM_SEEDS is SEED or FROM..TO");
     Seeds { seeds, current: None }
+}
+
+/// The amount of generated work in a test: `quick`, or `long` if the environment variable `BEAM_LONG` is set. `.ci/long seeds` runs
+/// the tests of each module that calls this function or [`seeds`] once more with that variable.
+#[doc(hidden)]
+pub fn amount<T>(quick: T, long: T) -> T {
+    if std::env::var_os("BEAM_LONG").is_some() { long } else { quick }
 }
 
 fn parse(text: &str) -> Option<Range<u64>> {
@@ -42,9 +51,10 @@ impl Drop for Seeds {
         if let Some(seed) = self.current.filter(|_| std::thread::panicking()) {
             // Cargo names the package, and a test runs on a thread with its name.
             let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
+            let tier = amount("", "BEAM_LONG=1 ");
             let thread = std::thread::current();
             let test = thread.name().unwrap_or_default();
-            eprintln!("Seed {seed} failed. To repeat it: BEAM_SEEDS={seed} cargo test -p {package} {test}");
+            eprintln!("Seed {seed} failed. To repeat it: {tier}BEAM_SEEDS={seed} cargo test -p {package} {test}");
         }
     }
 }
