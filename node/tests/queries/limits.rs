@@ -32,6 +32,7 @@ const QUERIES: [&str; 19] = [
 ];
 
 #[test]
+#[ignore = ".ci/long large"]
 fn groups_sorts_and_their_terms_spill_with_any_number_of_partitions() {
     let mut expected = Vec::new();
     for partitions in [1, 3] {

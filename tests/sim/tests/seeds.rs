@@ -40,6 +40,7 @@ fn a_batch_of_drawn_scenarios_fails_with_what_it_has_not_reached() {
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn bugs_in_backups_shapes_reverts_and_text_indexes_are_found() {
     let bugs = "PruneIgnoresBases,ValidationReadsLost,RevertOnlyDeletes,SearchFindsDeleted";
     let text = simulate(&format!("{SEEDS} --find {bugs}"), 0);

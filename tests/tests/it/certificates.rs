@@ -133,6 +133,7 @@ fn renewals_that_one_node_gets_reach_all_without_a_failed_call() {
 /// The clocks run ahead: a day takes 2 seconds. Every node renews its certificate, which is valid for 90 days. Clients read and write
 /// all the time, and never notice.
 #[test]
+#[ignore = ".ci/long large"]
 fn certificates_are_renewed_for_200_days_without_an_interruption() {
     const RATE: u32 = 43_200;
     with_large_stack(|| {

@@ -126,30 +126,41 @@ async fn a_far_view_returns(world: SimWorld) -> Result<()> {
     Ok(())
 }
 
-/// The link to one view loses 5 % of the packets in each direction, which delays one of ten answers. Hedging hides most of that until the
-/// view is ejected.
+/// The link to one view loses 5 % of the packets in each direction, which delays one of ten answers. A hedge bounds each delay, until the
+/// view is ejected. That takes eight delays among its last 128 answers, so the number of delayed queries differs from seed to seed.
 #[test]
 fn a_view_behind_a_lossy_link_barely_slows_queries() {
-    with_large_stack(|| seeds(16..17).try_for_each(|seed| SimWorld::run(seed, a_network_is_bad)));
+    for seed in seeds(13..16) {
+        with_large_stack(move || SimWorld::run(seed, a_network_is_bad));
+    }
 }
 
 async fn a_network_is_bad(world: SimWorld) -> Result<()> {
     let (cluster, client, _) = start(world).await?;
     let env = cluster.env();
     ask(&env, &client, seconds(3)).await?;
-    let healthy = ask_each(&env, &client, seconds(10)).await?;
+    let usual = ask(&env, &client, seconds(3)).await?;
+
     let lossy_view = Name::new("view-va-1a")?;
     let view = cluster.topology.node(&lossy_view).context("the view")?.address;
     for api in cluster.topology.nodes_in(&cluster.topology.datacenters[0]).filter(|n| n.has_role(Role::Api)) {
         cluster.world.net().set_link(api.address, view, Link { loss: 0.05, ..Link::default() });
     }
     let before = client.api_load().await?.1;
-    let lossy = ask_each(&env, &client, seconds(10)).await?;
-    let (_, load) = client.api_load().await?;
-    for (share, times) in [(0.99, 1.5), (0.999, 2.0)] {
-        let [usual, lossy] = [&healthy, &lossy].map(|took| took[(took.len() as f64 * share) as usize]);
-        ensure!(lossy <= usual.mul_f64(times), "quantile {share}: {lossy:?}, before {usual:?}");
+
+    let (began, mut delayed) = (env.now(), Vec::new());
+    while client.api_load().await?.1.out.is_empty() {
+        let took = ask_each(&env, &client, ms(500)).await?;
+        delayed.extend(took.into_iter().filter(|took| *took > usual));
+        ensure!(delayed.len() <= 32 && env.now() < began + seconds(30), "not ejected after the delays {delayed:?}");
     }
+    ensure!(delayed.iter().all(|took| *took <= 2 * usual), "more than a hedge: {delayed:?}, before {usual:?}");
+
+    // A long series of good probes readmits the view, also by chance. So this phase is shorter than such a series.
+    let without = ask(&env, &client, ms(700)).await?;
+    ensure!(without <= usual, "{without:?} without the view, before {usual:?}");
+
+    let (_, load) = client.api_load().await?;
     let [requests, extra] =
         [load.requests - before.requests, load.hedges + load.probes - before.hedges - before.probes];
     // The budget of hedges is 5 % of requests, and what was saved up before. Under this load, the probes fit into it, too.

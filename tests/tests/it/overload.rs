@@ -37,6 +37,7 @@ struct Load {
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn a_sustained_write_load_starves_no_reader_and_expires_no_transaction_id() {
     with_large_stack(|| SimWorld::run(21, load_without_end));
 }
@@ -96,6 +97,7 @@ fn slow_views_down(cluster: &SimCluster) {
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn a_load_that_waits_for_the_views_sends_each_batch_once() {
     with_large_stack(|| SimWorld::run(22, load_with_slow_views));
 }

@@ -251,6 +251,7 @@ fn by_command(seed: u64) -> Result<Outcome> {
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn repartition_by_command_under_load_and_faults() {
     for seed in seeds(1..2) {
         with_large_stack(move || {
@@ -262,6 +263,7 @@ fn repartition_by_command_under_load_and_faults() {
 
 /// A node joins with an added partition, and the others give up its share. Only the new nodes copy over the network.
 #[test]
+#[ignore = ".ci/long large"]
 fn an_added_partition_is_cut_from_the_others_under_load() {
     let story = |world| async move {
         let mut cluster = SimCluster::start(world, LOSS, |topology| partition_into(topology, 3)).await?;
@@ -418,6 +420,7 @@ fn two_operators_with_different_targets_detect_the_conflict() {
 
 /// Without the command: nodes with the new ranges join; once they serve, the old ones are stopped. Other nodes' topologies do not change.
 #[test]
+#[ignore = ".ci/long large"]
 fn repartition_manually_with_new_nodes() {
     with_large_stack(|| {
         SimWorld::run(7, |world| async move {

@@ -107,6 +107,7 @@ async fn truncated_beyond(client: &Client, beyond: LogIndex) -> Result<LogIndex>
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn the_log_is_truncated_automatically_but_waits_for_missing_views() {
     with_large_stack(|| SimWorld::run(11, story));
 }

@@ -507,7 +507,8 @@ pub fn compare<D: Database>(
 
 #[test]
 fn look_ups_give_the_results_of_the_oracle() {
-    compare(&mut Memory::default(), 0..24, 3, |memory, [dataset, _], _| memory.replace(dataset));
+    let rounds = beam_wire::env::sim::amount(0..6, 0..24);
+    compare(&mut Memory::default(), rounds, 3, |memory, [dataset, _], _| memory.replace(dataset));
 }
 
 #[test]

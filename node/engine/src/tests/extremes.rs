@@ -45,6 +45,7 @@ fn outline(text: &str) -> Result<String, QueryError> {
 
 /// On the small stack of a test, which a plan as deep as the list would overflow.
 #[test]
+#[ignore = ".ci/long large"]
 fn flat_lists_are_answered() {
     for (text, expected) in [
         ("SELECT ?o { :s :p ?o FILTER(«?o = -① || »?o = 1) }", "1 rows, 1"),

@@ -194,6 +194,7 @@ fn patterns_beyond_a_limit_fail_the_query() {
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn matches_that_are_too_long_for_the_backtracker_are_found() {
     let long = "ab".repeat(400_000);
     let text = format!("x{long}y x{long}z");

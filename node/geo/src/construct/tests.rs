@@ -97,6 +97,7 @@ fn areas_add_up_when_results_are_combined_again() {
 
 /// Long borders are simplified, bridged and united in stretches; the distance does none of that.
 #[test]
+#[ignore = ".ci/long large"]
 fn the_buffer_of_a_long_border_agrees_with_the_distance() {
     let random = &mut StdRng::seed_from_u64(1);
     let (rough, long) = (border(2000, 8), border(51_000, 3));

@@ -210,9 +210,10 @@ async fn crash_at(n: u64, loss: Loss, journal_blocks: u64) -> bool {
     true
 }
 
-fn crash_everywhere(loss: Loss) {
+/// The quick tier tries each kind of loss with one size of the journal.
+fn crash_everywhere(loss: Loss, quick_journal_blocks: u64) {
     run(async {
-        for journal_blocks in [0, 3, 5] {
+        for journal_blocks in beam_wire::env::sim::amount(vec![quick_journal_blocks], vec![0, 3, 5]) {
             println!("with a journal of {journal_blocks} blocks");
             let mut n = 1;
             while crash_at(n, loss, journal_blocks).await {
@@ -226,19 +227,19 @@ fn crash_everywhere(loss: Loss) {
 /// Prevents acknowledgements before data is durable.
 #[test]
 fn a_crash_that_loses_all_unsynced_changes_loses_nothing_acknowledged() {
-    crash_everywhere(Loss::Unsynced);
+    crash_everywhere(Loss::Unsynced, 5);
 }
 
 /// Prevents files that are listed before they are complete, or truncated before the list is.
 #[test]
 fn a_crash_that_loses_random_sectors_and_names_loses_nothing_acknowledged() {
-    crash_everywhere(Loss::Torn);
+    crash_everywhere(Loss::Torn, 3);
 }
 
 /// Prevents files that only a clean shutdown leaves usable.
 #[test]
 fn a_killed_process_loses_nothing_acknowledged() {
-    crash_everywhere(Loss::Nothing);
+    crash_everywhere(Loss::Nothing, 0);
 }
 
 /// The reason why openraft's `enable_leader_restore` is off: a leader may lose its unflushed entries in a crash. None

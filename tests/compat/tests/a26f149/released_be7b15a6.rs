@@ -54,7 +54,8 @@ fn assert_content(sample: Sample, home: &beam_testbed::Home, at: &str) {
     sample.assert_rows_of(home, "shop", at, "shop.tsv.zst");
     fails(&home.run(&["query", "ASK {}", "--database", "gone"]), 1, &["there is no database `gone`"]);
 
-    let receipt = "ASK { GRAPH <urn:beam:config> { ?key <urn:beam:receipt:sample> ?text } }";
+    // The subject is the hash of the idempotency key `sample`.
+    let receipt = "ASK { GRAPH <urn:beam:config> { <urn:beam:key:753fded111b1e694a6a4fda03a91faeb> <urn:beam:receipt:1> ?text } }";
     assert_eq!(succeeds(&home.run(&["query", receipt])), "true\n");
 
     assert_shop_has_its_union_and_its_spatial_index(home);

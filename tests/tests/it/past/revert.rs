@@ -228,6 +228,7 @@ fn a_large_revert_reports_the_conflicts_that_came_just_before_its_commit() {
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn a_revert_is_committed_once_although_its_api_node_is_killed() {
     run(
         Sizes::default(),

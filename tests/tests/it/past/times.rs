@@ -299,6 +299,7 @@ fn a_history_that_takes_too_much_space_is_shortened() {
 }
 
 #[test]
+#[ignore = ".ci/long large"]
 fn the_log_keeps_entries_for_the_configured_time() {
     fn keep_ten_minutes(topology: &mut Topology) {
         topology.nodes.retain(|node| node.datacenter == name("va") || node.has_role(Role::Log));
