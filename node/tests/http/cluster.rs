@@ -91,6 +91,7 @@ impl Home {
     pub fn command(&self, line: &str) -> Command {
         let mut command = self.0.command(&[]);
         command.env_clear().args(line.split_whitespace());
+        command.envs(std::env::vars_os().filter(|(name, _)| name == "BEAM_MUTANT"));
         command
     }
 

@@ -73,6 +73,20 @@ fn reads(paths: &[AccessPath]) -> Vec<u64> {
     paths.iter().map(AccessPath::hash).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
+/// The standard sorts before it selects, so the first row of each person decides its place.
+#[test]
+fn distinct_rows_are_sorted_by_a_variable_that_is_not_selected() {
+    let source = memory(":a :score 2, 9 . :b :score 1, 5 . :c :score 3, 7 .");
+    let person = |order, offset| {
+        ask(&source, &format!("SELECT DISTINCT ?s {{ ?s :score ?n }} ORDER BY {order} OFFSET {offset} LIMIT 1"))
+            .concat()
+    };
+    let iris = |names: [&str; 3]| names.map(|name| format!("<http://example.com/{name}>"));
+
+    assert_eq!([0, 1, 2].map(|offset| person("?n", offset)), iris(["b", "a", "c"]));
+    assert_eq!([0, 1, 2].map(|offset| person("DESC(?n)", offset)), iris(["a", "c", "b"]));
+}
+
 #[test]
 fn a_selective_query_fetches_little() {
     let mut text = String::new();
