@@ -102,9 +102,9 @@ impl Asked<'_> {
             let shared = self.offers(&view, true).into_iter().find_map(|offer| {
                 let shared = offer.range.intersect(&part.range)?;
                 let is_wanted = !within(self.topic.wanted, shared).is_empty();
-                (offer.candidate.behind <= ABOUT_TO_APPLY && is_wanted).then_some((shared, offer.candidate.round_trip))
+                (offer.candidate.behind <= ABOUT_TO_APPLY && is_wanted).then_some((shared, offer.candidate))
             });
-            let Some((shared, round_trip)) = shared else { continue };
+            let Some((shared, candidate)) = shared else { continue };
             if !fanout.may_probe(&view.node, now) {
                 continue;
             }
@@ -117,12 +117,16 @@ impl Asked<'_> {
                 env.now() + PROBE_TIMEOUT,
             );
             // A view of another datacenter never answers within the delay of a near one.
-            let hedge_delay = part.hedge_delay + farther_by(round_trip, part.round_trip);
+            let hedge_delay = part.hedge_delay + farther_by(candidate.round_trip, part.round_trip);
+            let lags = candidate.behind > part.behind;
             let probing = async move {
                 let first = env.timeout(PROBE_TIMEOUT, answer.next()).await;
                 let took = env.now() - started - now;
+                tracing::debug!(view = %view.node, ?took, ?hedge_delay, lags, "a probe has ended");
                 let outcome = match first {
                     Ok(None | Some(Ok(_))) if took <= hedge_delay * SLOW => Outcome::Ok,
+                    // Requests avoid a view while it lags. So its wait for the log does not show how it would answer them.
+                    Ok(None | Some(Ok(_))) if lags => return,
                     Ok(None | Some(Ok(_))) => Outcome::Slow,
                     Ok(Some(Err(_))) | Err(_) => Outcome::Failed,
                 };

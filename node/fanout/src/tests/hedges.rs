@@ -88,6 +88,28 @@ async fn a_view_is_readmitted_while_hedges_use_up_the_budget() {
     assert_eq!(asker.fanout.ejected(), []);
 }
 
+/// An ejected view has recovered. Every other probe finds it behind the log and waits there, as it would at any view.
+#[tokio::test(start_paused = true)]
+async fn a_view_is_readmitted_although_it_lags_now_and_then() {
+    let views = FakeViews::new();
+    views.add("a b", (0, 1), true, Behavior::AnswersAfter(ms(2)));
+    let asker = Asker::new(&views);
+    let question = [pattern(Some("s3"), None, None)];
+    asker.repeat(200, &question).await;
+    views.set("a", Behavior::AnswersAfter(ms(3_600_000)));
+    asker.repeat(100, &question).await;
+    assert_eq!(asker.fanout.ejected(), [Name::new("a").unwrap()]);
+
+    for _ in 0..300 {
+        let lags = asker.fanout.total.probes().is_multiple_of(2);
+        views.change("a", |status| status.applied = LogIndex(if lags { 0 } else { 10 }));
+        views.set("a", Behavior::AnswersAfter(ms(if lags { 50 } else { 2 })));
+        asker.lookup(&question).await.unwrap();
+        views.env.sleep(ms(100)).await;
+    }
+    assert_eq!(asker.fanout.ejected(), []);
+}
+
 /// Both views of the home datacenter stop. Another datacenter answers, and requests no longer wait for those at home. When they have
 /// recovered, no request leaves the datacenter.
 #[tokio::test(start_paused = true)]
