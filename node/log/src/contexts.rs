@@ -30,7 +30,8 @@ use crate::membership::change::Changes;
 use crate::membership::rejoin::Rejoin;
 use crate::types::WatchSender;
 use beam_disk::Disk;
-use std::sync::Arc;
+use beam_wire::env::Task;
+use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
 /// See the top of this file.
@@ -56,6 +57,8 @@ pub(super) struct Log {
     pub disk: Arc<dyn Disk>,
     /// Why the node must restart, once it must. Only the node itself waits for it.
     pub restart: watch::Sender<Option<String>>,
+    /// The tasks that act while this node leads. They must end before Raft does, whose last state still names this node as the leader.
+    pub leader_tasks: Mutex<Vec<Task>>,
 }
 
 impl Log {

@@ -146,6 +146,8 @@ impl LogRole {
 
     /// Waits until openraft has ended, then closes the store. Calls under way fail.
     pub async fn stop(&self) {
+        self.log.leader_tasks.lock().expect("no holder panics").clear();
+
         // Nothing runs any more, or it would not end. The next start recovers as after a crash.
         if self.log.outage.is_so() {
             return;

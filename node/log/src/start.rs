@@ -163,6 +163,7 @@ pub(super) async fn start(
         clocks: Arc::default(),
         disk,
         restart: watch::Sender::new(None),
+        leader_tasks: Default::default(),
         group,
     };
     start_tasks(&log, first_entry, truncated, rejoins, round_trips);
@@ -208,12 +209,9 @@ fn start_tasks(
     tasks.serve("log.tell", commits::tell(group(), network())).detach();
     tasks.serve("log.heartbeat", heartbeat::run(log.keepalives())).detach();
     tasks.serve("log.contact", log.contact().run()).detach();
-    tasks.serve("log.step_down", step_down::run(group(), leadership())).detach();
     tasks.serve("log.election", election::run(group(), leadership(), store(), superseded.clone())).detach();
     tasks.serve("log.succession", succession::run(log.succession.clone())).detach();
-    tasks.serve("log.leader_placement", log.leader_placement().run()).detach();
     tasks.serve("log.removed", removed::watch(group(), network(), store(), leadership(), removed.clone())).detach();
-    tasks.serve("log.finish_change", change::finish(log.changes())).detach();
     tasks.serve("log.tuning", log.tuning().run(round_trips)).detach();
     tasks.serve("log.clocks", read_clocks(group(), network(), log.clocks.clone())).detach();
     tasks.serve("log.backups", log.backups.clone().save_settled_progress()).detach();
@@ -232,6 +230,12 @@ fn start_tasks(
     tasks.serve("log.rejoin", log.rejoin().run(rejoins)).detach();
     tasks.serve("log.witness.report", witness::report(group(), network())).detach();
     tasks.serve("log.witness.keep", witness::keep(group(), network(), disk.clone())).detach();
+
+    log.leader_tasks.lock().expect("no holder panics").extend([
+        tasks.serve("log.step_down", step_down::run(group(), leadership())),
+        tasks.serve("log.leader_placement", log.leader_placement().run()),
+        tasks.serve("log.finish_change", change::finish(log.changes())),
+    ]);
 }
 
 /// Archives the log if its rebuild has begun. Returns whether the node has to rejoin after a rebuild.

@@ -209,10 +209,14 @@ impl Cluster {
 
     /// Shuts a node down gracefully.
     pub async fn stop(&mut self, host: &str) {
+        self.stop_role(host).await;
+        self.kill(host, Loss::Nothing);
+    }
+
+    /// Stops the log role, while its process goes on.
+    pub async fn stop_role(&self, host: &str) {
         let role = self.machines[host].role.lock().unwrap().clone().expect("it runs");
         self.world.env(host).scope(role.stop()).await;
-        drop(role);
-        self.kill(host, Loss::Nothing);
     }
 
     /// Restarts the log nodes that have requested it, with a power failure in between.

@@ -123,3 +123,26 @@ fn target_dies(after: u64) {
 fn the_transfer_target_may_die_at_any_moment() {
     (0..400).step_by(20).for_each(target_dies);
 }
+
+/// The rest of a node may need seconds to stop. Meanwhile, a handover to the preferred datacenter becomes due, and no quorum answers.
+#[test]
+fn a_leader_that_has_stopped_warns_of_nothing() {
+    let warnings = tempfile::NamedTempFile::new().unwrap();
+    let subscriber = tracing_subscriber::fmt().with_env_filter("beam_log=warn").with_writer(warnings.reopen().unwrap());
+
+    SimWorld::run(90, |world| async move {
+        let mut cluster = Cluster::new(&world, disk(), wan());
+        cluster.options.preferred = Some(name("ie"));
+        cluster.options.stable_for = ms(3000);
+        cluster.start_all().await;
+        let leader = cluster.wait_for_leader().await;
+        assert_ne!(leader, "log-ie");
+        cluster.env.sleep(ms(2500)).await;
+
+        // All nodes of a simulation run on this thread.
+        let _recording = tracing::subscriber::set_default(subscriber.finish());
+        cluster.stop_role(&leader).await;
+        cluster.env.sleep(ms(10_000)).await;
+    });
+    assert_eq!(std::fs::read_to_string(warnings.path()).unwrap(), "");
+}
