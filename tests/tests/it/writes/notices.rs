@@ -3,8 +3,9 @@
 use super::site::{ENTRY_FACTS, PATIENCE};
 use anyhow::{Result, ensure};
 use beam_client::{Client, Notice, Statement, Term};
-use beam_tests::{SimCluster, seconds, with_large_stack};
-use beam_wire::env::sim::SimWorld;
+use beam_tests::{SimCluster, ms, seconds, with_large_stack};
+use beam_wire::Role;
+use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Size, Sizes};
 
 /// The ways in which a delete is sent.
@@ -41,7 +42,7 @@ impl Delete {
     }
 }
 
-/// Each write goes to one datacenter, and the delete at once to another, whose nodes have yet to hear of that write.
+/// Each write goes to one datacenter, and the delete at once to another. That one is far away, and has yet to hear of the write.
 #[test]
 fn a_notice_follows_the_last_acknowledged_write() {
     with_large_stack(|| SimWorld::run(1, deletes_follow_writes));
@@ -52,6 +53,10 @@ async fn deletes_follow_writes(world: SimWorld) -> Result<()> {
     let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
     let clients = cluster.clients(PATIENCE).await?;
     let [writer, deleter] = [0, 2].map(|number| &clients[&cluster.topology.datacenters[number]]);
+    let logs = Vec::from_iter(cluster.topology.nodes_with(Role::Log).map(|node| node.address));
+    for other in &logs[..2] {
+        cluster.world.net().set_link(*other, logs[2], Link { latency: ms(100), ..Link::default() });
+    }
     writer.update("INSERT DATA { <urn:old> <urn:old> 1 }").await?;
 
     let kept = Some(Notice::KeptInNamedGraph { graph: Term::Iri("urn:g".into()) });
