@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::coop::unconstrained;
 
 /// A small query yields three times. Tasks that need more turns or more time are not waited for.
 const BRIEF_TURNS: usize = 4;
@@ -42,8 +43,12 @@ impl quinn::Runtime for Runtime {
     }
 
     fn spawn(&self, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
+        let task = if has_one_worker() { Box::pin(after_others(task)) } else { task };
+        // tokio's budget would let a connection take only 128 packets in a turn. On a busy worker the others would wait for seconds,
+        // and the connection would time out, because a packet counts from its arrival. Flow control bounds a turn instead.
+        let task = unconstrained(task);
         // quinn supervises its tasks itself.
-        drop(self.0.tasks().spawn_raw(if has_one_worker() { Box::pin(after_others(task)) } else { task }));
+        drop(self.0.tasks().spawn_raw(task));
     }
 
     fn wrap_udp_socket(&self, _: std::net::UdpSocket) -> io::Result<Arc<dyn quinn::AsyncUdpSocket>> {
@@ -100,5 +105,17 @@ mod tests {
             }
         }));
         assert_eq!(runtime.block_on(first_packet), Ok(8));
+    }
+
+    #[tokio::test]
+    async fn a_connection_takes_all_waiting_packets_in_one_turn() {
+        let (endpoint, mut packets) = mpsc::unbounded_channel();
+        (0..1000).for_each(|packet| endpoint.send(packet).unwrap());
+        let (report, taken) = oneshot::channel();
+        Env::real(Arc::new(SimDns::default())).quinn_runtime().spawn(Box::pin(async move {
+            let turn = poll_fn(|cx| Poll::Ready((0..).take_while(|_| packets.poll_recv(cx).is_ready()).count()));
+            report.send(turn.await).unwrap();
+        }));
+        assert_eq!(taken.await, Ok(1000));
     }
 }
