@@ -570,7 +570,9 @@ pub const fn seconds(seconds: u64) -> Duration {
 
 /// Runs a test on a thread with a larger stack: without optimisation, the future of a whole cluster overflows that of a test.
 pub fn with_large_stack(test: impl FnOnce() -> Result<()> + Send + 'static) {
-    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(|| test().unwrap());
+    // A failed seed names its test by the thread.
+    let name = std::thread::current().name().unwrap_or_default().to_owned();
+    let thread = std::thread::Builder::new().name(name).stack_size(STACK_BYTES).spawn(|| test().unwrap());
     thread.expect("a thread starts").join().expect("the test passes");
 }
 

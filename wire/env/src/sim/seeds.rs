@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 /// Iterates over the seeds of a randomized test: `default`, or those of the environment variable `BEAM_SEEDS`, which is `SEED` or
-/// `FROM..TO`. With `BEAM_LONG`, there are three times as many as in `default`. If the test panics in the loop, this prints the command
-/// that repeats the seed.
+/// `FROM..TO`. With `BEAM_LONG`, there are three times as many as in `default`. If a panic or an error ends the loop early, this prints
+/// the command that repeats the seed.
 ///
 /// # Panics
 ///
@@ -48,7 +48,7 @@ impl Iterator for Seeds {
 
 impl Drop for Seeds {
     fn drop(&mut self) {
-        if let Some(seed) = self.current.filter(|_| std::thread::panicking()) {
+        if let Some(seed) = self.current {
             // Cargo names the package, and a test runs on a thread with its name.
             let package = std::env::var("CARGO_PKG_NAME").unwrap_or_default();
             let tier = amount("", "BEAM_LONG=1 ");
