@@ -66,6 +66,14 @@ async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
     assert!(share > 1000, "it was asked {share} times");
 }
 
+/// Lets the view `a` hang after some usual answers, until it is ejected.
+async fn eject_a(views: &FakeViews, asker: &Asker, question: &[Pattern]) {
+    asker.repeat(200, question).await;
+    views.set("a", Behavior::AnswersAfter(ms(3_600_000)));
+    asker.repeat(100, question).await;
+    assert_eq!(asker.fanout.ejected(), [Name::new("a").unwrap()]);
+}
+
 /// An ejected view has recovered. The budget is emptied before each request, as the hedges for an overloaded replica would do.
 #[tokio::test(start_paused = true)]
 async fn a_view_is_readmitted_while_hedges_use_up_the_budget() {
@@ -74,10 +82,7 @@ async fn a_view_is_readmitted_while_hedges_use_up_the_budget() {
     views.add("away", (0, 1), false, Behavior::AnswersAfter(ms(80)));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
-    asker.repeat(200, &question).await;
-    views.set("a", Behavior::AnswersAfter(ms(3_600_000)));
-    asker.repeat(100, &question).await;
-    assert_eq!(asker.fanout.ejected(), [Name::new("a").unwrap()]);
+    eject_a(&views, &asker, &question).await;
 
     views.set("a", Behavior::AnswersAfter(ms(2)));
     for _ in 0..20 {
@@ -95,10 +100,7 @@ async fn a_view_is_readmitted_although_it_lags_now_and_then() {
     views.add("a b", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
-    asker.repeat(200, &question).await;
-    views.set("a", Behavior::AnswersAfter(ms(3_600_000)));
-    asker.repeat(100, &question).await;
-    assert_eq!(asker.fanout.ejected(), [Name::new("a").unwrap()]);
+    eject_a(&views, &asker, &question).await;
 
     for _ in 0..300 {
         let lags = asker.fanout.total.probes().is_multiple_of(2);
