@@ -491,7 +491,9 @@ impl Failures {
     }
 
     fn add(&mut self, sent: bool, may_have_changed: bool, node: Name, error: CallError) {
-        self.unknown |= may_have_changed;
+        if !is_planted(Bug::UnknownTakenForFailed) {
+            self.unknown |= may_have_changed;
+        }
         let informs = match error.code {
             _ if !sent => Informs::NotConnected,
             Code::Deadline | Code::OutcomeUnknown | Code::Disconnected => Informs::NoAnswer,

@@ -13,6 +13,8 @@ listed! {
         TopKIgnoresOffset,
         /// DISTINCT runs before a sort although the sort reads variables that are not selected.
         DistinctBeforeAnySort,
+        /// A merge drops a term that the rows of another segment need.
+        LentTermDropped,
         /// The gateway lets a token read a graph that its list does not name.
         ReadListUnchecked,
         /// The gateway checks `If-Match` when a write begins, but not at its commit.

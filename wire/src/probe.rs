@@ -59,8 +59,6 @@ listed! {
         ClearLost,
         /// A merge drops past versions that can still be read.
         PastDroppedEarly,
-        /// A merge drops a term that the rows of another segment need.
-        LentTermDropped,
         /// A view drops a predicate or a graph that only the facts of other partitions have.
         PinForgotten,
         /// A draft is adopted although another transaction has written its facts meanwhile.
@@ -81,7 +79,7 @@ listed! {
         RoleUnchecked,
         /// An api node leaves a task behind for each transaction.
         TaskLeaked,
-        /// The status does not report voters that would not survive the loss of a datacenter.
+        /// The log accepts voters that would not survive the loss of a datacenter, and the status does not report them.
         StatusIgnoresVoters,
         /// A session reads any recent version.
         SessionForgets,

@@ -50,7 +50,7 @@ struct Args {
     /// Start no more seeds once all counters are reached; with --story, those of the story
     #[arg(long)]
     until_reached: bool,
-    /// Search the seeds for one that finds each of these planted bugs; without a value, each of all
+    /// Search for a seed that finds each of these planted bugs in its story; without a value, each of all
     #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "BUGS")]
     #[arg(value_parser = |text: &str| by_name(text, Bug::ALL))]
     #[arg(conflicts_with_all = ["until_reached", "only", "plant", "twice", "timeline", "keep_going"])]

@@ -39,14 +39,6 @@ fn a_batch_of_drawn_scenarios_fails_with_what_it_has_not_reached() {
     assert!(text.contains("No violation, but this batch has never reached Restart, Kill,"), "{text}");
 }
 
-#[test]
-#[ignore = ".ci/long large"]
-fn bugs_in_backups_shapes_reverts_and_text_indexes_are_found() {
-    let bugs = "PruneIgnoresBases,ValidationReadsLost,RevertOnlyDeletes,SearchFindsDeleted";
-    let text = simulate(&format!("{SEEDS} --find {bugs}"), 0);
-    assert!(text.contains("Found 4 of 4 planted bugs."), "{text}");
-}
-
 /// The story has no backup.
 #[test]
 fn what_a_story_cannot_reach_or_find_is_a_failure() {

@@ -9,6 +9,7 @@ use super::plan::{Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum,
 use crate::types::{LAG_MAX, LogNode, LogTypes, Membership};
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{Change, Member, MemberName};
+use beam_wire::probe::{Bug, is_planted};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub type ChangeMembers = openraft::ChangeMembers<u64, LogNode>;
@@ -437,7 +438,7 @@ impl<'a> Draft<'a> {
         let fatal_before = fatal(&before, &self.known.nodes());
         let fatal = fatal(&self.voters, &self.nodes);
         let is_new = |new: &FatalDatacenter| fatal_before.iter().all(|old| old.datacenter != new.datacenter);
-        if fatal.iter().any(is_new) {
+        if fatal.iter().any(is_new) && !is_planted(Bug::StatusIgnoresVoters) {
             self.refused = Some(Refusal::Fatal(fatal));
         } else if !fatal.is_empty() {
             self.warnings.push(Warning::StillFatal(fatal));

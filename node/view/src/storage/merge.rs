@@ -9,6 +9,7 @@ use super::store::Store;
 use super::tombstones::Deletion;
 use super::versions::{Cursor, Selection, Step};
 use beam_segments::{Block, Lifetimes, NEVER, Order, SegmentError, Surroundings, Table, Tombstone};
+use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::{LogIndex, TermId};
 use std::cell::Cell;
@@ -104,7 +105,7 @@ impl Surroundings for Around<'_> {
             if let Some(local) = segment.local_id(id)?
                 && !segment.is_stored(local)?
             {
-                if is_planted(Bug::LentTermDropped) {
+                if is_mutated(Mutant::LentTermDropped) {
                     continue;
                 }
                 self.lends.set(true);

@@ -3,8 +3,8 @@
 use super::child::Order;
 use super::{in_parallel, orders};
 use crate::Args;
-use crate::scenario::{Kind, Story};
-use anyhow::Result;
+use crate::scenario::Story;
+use anyhow::{Context, Result};
 use beam_wire::probe::Bug;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow::Continue;
@@ -41,14 +41,17 @@ struct Search<'a> {
 
 impl Search<'_> {
     fn finds(&self, bug: Bug) -> Result<bool> {
-        let story = self.args.story.as_ref().or_else(|| self.stories.iter().find(|story| story.finds(bug)));
-        let mut runs = 0;
-        for order in orders(self.args) {
-            let sound = Order { story: story.cloned(), ..order };
-            if story.is_none() && !sound.has_all(needed_events(bug)) {
-                continue;
-            }
+        let own_story = || self.stories.iter().find(|story| story.seed_that_found(bug).is_some());
+        let story = self.args.story.as_ref().or_else(own_story);
+        let story = story.with_context(|| format!("no story has {bug:?} in `finds`: choose one with --story"))?;
 
+        // A seed keeps its draws when the product changes, so the one that has found the bug is the likeliest to find it again.
+        let likeliest = story.seed_that_found(bug);
+        let others = orders(self.args).map(|order| order.seed).filter(|seed| Some(*seed) != likeliest);
+
+        let mut runs = 0;
+        for seed in likeliest.into_iter().chain(others) {
+            let sound = Order { story: Some(story.clone()), ..Order::new(self.args, seed) };
             runs += 1;
             let planted = Order { planted: vec![bug], ..sound.clone() };
             let Some(violation) = planted.run()?.0.violation else { continue };
@@ -73,20 +76,5 @@ impl Search<'_> {
             passed().insert(order.arguments());
         }
         Ok(has_passed)
-    }
-}
-
-/// A drawn scenario without these events is not worth a run.
-fn needed_events(bug: Bug) -> &'static [Kind] {
-    match bug {
-        Bug::RecoveryIgnoresViews | Bug::RecoveryKeepsOtherReaders => &[Kind::LostMajority],
-        Bug::NewLogUnderOldViews => &[Kind::LostLogDisks],
-        Bug::OlderDiskUnnoticed => &[Kind::OlderDisk],
-        Bug::StatusIgnoresVoters => &[Kind::AddVoter],
-        Bug::WriterIgnoresOwner => &[Kind::FailOver],
-        Bug::RecoveryIgnoresBackup => &[Kind::RecoverWithBackup],
-        Bug::ClonesShareBackup => &[Kind::CloneDisks],
-        Bug::UnprovedPlaceArchived => &[Kind::PutDisksBack],
-        _ => &[],
     }
 }

@@ -28,6 +28,8 @@ pub struct Story {
     seconds: u32,
     voters: Option<usize>,
     partitions: Option<NonZero<u8>>,
+    #[serde(default)]
+    roles: topology::Roles,
     history: Option<NonZero<u64>>,
     read_lease: Option<bool>,
     #[serde(default)]
@@ -43,8 +45,9 @@ pub struct Story {
     events: Vec<WrittenEvent>,
     #[serde(default)]
     reaches: Vec<String>,
+    /// For each planted bug, the seed with which its search begins.
     #[serde(default)]
-    finds: Vec<String>,
+    finds: BTreeMap<String, u64>,
 }
 
 /// An event with its times in seconds.
@@ -78,7 +81,7 @@ impl Story {
         for name in &story.reaches {
             ensure!(counters.contains(name), "`reaches` has the unknown counter {name}: choose from {counters:?}");
         }
-        for name in &story.finds {
+        for name in story.finds.keys() {
             by_name(name, Bug::ALL).map_err(|advice| anyhow!("`finds` has the unknown bug {name}: {advice}"))?;
         }
         for WrittenEvent { at, kind, .. } in &story.events {
@@ -115,8 +118,9 @@ impl Story {
         Vec::from_iter(names)
     }
 
-    pub fn finds(&self, bug: Bug) -> bool {
-        self.finds.iter().any(|name| by_name(name, Bug::ALL) == Ok(bug))
+    /// The seed that has found a bug before, if this story is the one for that bug.
+    pub fn seed_that_found(&self, bug: Bug) -> Option<u64> {
+        self.finds.iter().find(|(name, _)| by_name(name, Bug::ALL) == Ok(bug)).map(|(_, seed)| *seed)
     }
 
     /// The seed draws the distances, the settings, the victims of faults, and the calls of the programs.
@@ -134,7 +138,7 @@ impl Story {
 
         let voters = self.voters.unwrap_or(3);
         let partitions = self.partitions.map_or(1, NonZero::get);
-        let mut topology = topology::smallest(voters, partitions.into(), &Chance::new(seed, "topology"));
+        let mut topology = topology::smallest(voters, partitions.into(), self.roles, &Chance::new(seed, "topology"));
         if let Some(read_lease) = self.read_lease {
             topology.log.read_lease = read_lease;
         }
@@ -182,5 +186,14 @@ mod tests {
         let mut missing = counters::all();
         missing.retain(|name| !reached.contains(name));
         assert!(missing.is_empty(), "no story in {FOLDER} must reach {missing:?}");
+    }
+
+    #[test]
+    fn every_planted_bug_has_one_story() {
+        let stories = Story::all().unwrap();
+        for &bug in Bug::ALL {
+            let count = stories.iter().filter(|story| story.seed_that_found(bug).is_some()).count();
+            assert_eq!(count, 1, "one story in {FOLDER} must have {bug:?} in `finds`");
+        }
     }
 }

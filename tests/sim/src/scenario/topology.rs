@@ -14,8 +14,17 @@ struct Layout {
     partitions: u32,
     /// So many datacenters have views and an api node.
     with_views: usize,
-    /// Whether a node has several roles.
-    are_combined: bool,
+    roles: Roles,
+}
+
+/// How roles are spread over the nodes of a datacenter.
+#[derive(Clone, Copy, Default, PartialEq, Eq, serde::Deserialize)]
+pub enum Roles {
+    /// A node has up to one role of each kind.
+    #[default]
+    Combined,
+    /// Each role has a node of its own.
+    Separate,
 }
 
 /// Small clusters are more likely: they have the same bugs, and take less time.
@@ -28,13 +37,13 @@ pub fn draw(chance: &Chance) -> Topology {
     };
     let partitions: u32 = if chance.one_in(12) { chance.pick(&[3, 3, 4, 5]) } else { chance.pick(&[1, 1, 2]) };
     let with_views = if partitions <= 2 && chance.one_in(4) { 3 } else { 2 };
-    let are_combined = !chance.one_in(4);
-    build(Layout { datacenters, voters, partitions, with_views, are_combined }, chance)
+    let roles = if chance.one_in(4) { Roles::Separate } else { Roles::Combined };
+    build(Layout { datacenters, voters, partitions, with_views, roles }, chance)
 }
 
 /// The fewest nodes with these voters and partitions that survive the loss of a datacenter.
-pub fn smallest(voters: usize, partitions: u32, chance: &Chance) -> Topology {
-    build(Layout { datacenters: 3, voters, partitions, with_views: 2, are_combined: true }, chance)
+pub fn smallest(voters: usize, partitions: u32, roles: Roles, chance: &Chance) -> Topology {
+    build(Layout { datacenters: 3, voters, partitions, with_views: 2, roles }, chance)
 }
 
 pub fn single_node() -> Topology {
@@ -60,7 +69,7 @@ pub fn one_node_in_each(datacenters: usize) -> Topology {
 
 /// Draws further api nodes, the distances and the settings.
 fn build(layout: Layout, chance: &Chance) -> Topology {
-    let Layout { voters, partitions, with_views, are_combined, .. } = layout;
+    let Layout { voters, partitions, with_views, .. } = layout;
     let datacenters = &DATACENTERS[..layout.datacenters];
     let mut builder = TopologyBuilder::new(datacenters);
     for (number, datacenter) in datacenters.iter().enumerate() {
@@ -71,7 +80,7 @@ fn build(layout: Layout, chance: &Chance) -> Topology {
             (Role::Api, usize::from(has_views) + usize::from(chance.one_in(4))),
         ];
         let mut views = 0;
-        for (number, roles) in nodes(counts, are_combined).iter().enumerate() {
+        for (number, roles) in nodes(counts, layout.roles).iter().enumerate() {
             let letters: String = roles.iter().filter_map(|role| role.to_string().chars().next()).collect();
             builder = builder.node(&format!("{datacenter}-{letters}{}", number + 1), datacenter, roles);
             if roles.contains(&Role::View) {
@@ -102,8 +111,8 @@ fn build(layout: Layout, chance: &Chance) -> Topology {
 }
 
 /// The roles of each node of a datacenter.
-fn nodes(counts: [(Role, usize); 3], are_combined: bool) -> Vec<Vec<Role>> {
-    if !are_combined {
+fn nodes(counts: [(Role, usize); 3], roles: Roles) -> Vec<Vec<Role>> {
+    if roles == Roles::Separate {
         return counts.iter().flat_map(|(role, count)| vec![vec![*role]; *count]).collect();
     }
     let roles = |node| counts.iter().filter(|(_, count)| node < *count).map(|(role, _)| *role).collect::<Vec<_>>();
