@@ -178,10 +178,12 @@ async fn run_drill(site: &Site, store: &Arc<Memory>) -> Result<()> {
     let store_options = StoreOptions { disks: site.view_disks.clone(), ..site.cluster.borrow().store_options() };
     let scratch = Scratch { directory: "drills".into(), store: store_options };
     let outcome = Box::pin(drill(&site.env, &site.backups.sources[0], &bucket(store), &scratch)).await;
-    if let Err(error @ ContinuousError::Differs(why)) = &outcome
-        && !check::ends_at_lost_version(&site.recorder.logs.borrow(), why)
-    {
-        site.recorder.violate(Checker::Backups, error.to_string().replace('\n', " "));
+    if let Err(error @ ContinuousError::Differs(why)) = &outcome {
+        // A drill may see the epoch of a restore before that event has announced what it gives up.
+        drop(site.weather.read().await);
+        if !check::ends_at_lost_version(&site.recorder.logs.borrow(), why) {
+            site.recorder.violate(Checker::Backups, error.to_string().replace('\n', " "));
+        }
     }
     Ok(outcome.map(drop)?)
 }
