@@ -10,9 +10,10 @@ if [[ ! -x $released/beam ]]; then
     git archive "$commit" | tar -x -C "$released/source"
     cd "$released/source"
 
-    # Its speed does not matter, so it is built without its profiles and is not optimised.
+    # Its own profile takes longer to build, and without any optimisation two cores cannot run a cluster under load.
     sed -i '/^\[profile/,$d' Cargo.toml
-    CARGO_PROFILE_RELEASE_OPT_LEVEL=0 RUSTC_WORKSPACE_WRAPPER='' cargo build --quiet --release --locked -p beam-node --target-dir ../target
+    export CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_LTO=off RUSTC_WORKSPACE_WRAPPER=''
+    cargo build --quiet --release --locked -p beam-node --target-dir ../target
     mv ../target/release/beam "$released/beam"
     rm -r "$released/source" "$released/target"
 fi
