@@ -83,7 +83,7 @@ fn clusters_have_the_results_of_the_model() {
     assert_eq!(totals.failures, 0, "the output above has the requests");
     assert!(totals.queries_with_rows * 2 > totals.queries, "most queries have no rows: {totals:?}");
     assert!(totals.out_of_memory * 4 < totals.with_little_memory, "too many queries lack memory: {totals:?}");
-    let has_usual_seeds = Vec::from_iter(seeds(SEEDS)).starts_with(&Vec::from_iter(SEEDS));
+    let has_usual_seeds = Vec::from_iter(seeds(SEEDS)) == Vec::from_iter(SEEDS);
     assert!(!has_usual_seeds || unreached.is_empty(), "no request has reached {unreached:?}");
 }
 

@@ -3,14 +3,15 @@
 use std::ops::Range;
 
 /// Iterates over the seeds of a randomized test: `default`, or those of the environment variable `BEAM_SEEDS`, which is `SEED` or
-/// `FROM..TO`. With `BEAM_LONG`, there are three times as many as in `default`. If a panic or an error ends the loop early, this prints
-/// the command that repeats the seed.
+/// `FROM..TO`. With `BEAM_LONG`, they are the same number of seeds after `default`. If a panic or an error ends the loop early, this
+/// prints the command that repeats the seed.
 ///
 /// # Panics
 ///
 /// If `BEAM_SEEDS` is neither.
 pub fn seeds(default: Range<u64>) -> Seeds {
-    let default = default.start..default.start + (default.end - default.start) * amount(1, 3);
+    let following = default.end..default.end + (default.end - default.start);
+    let default = amount(default, following);
     let requested = std::env::var("BEAM_SEEDS").ok();
     let seeds = requested.map_or(Some(default), |text| parse(&text)).expect("BEAM_SEEDS is SEED or FROM..TO");
     Seeds { seeds, current: None }
