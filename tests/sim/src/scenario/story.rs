@@ -58,6 +58,9 @@ struct WrittenEvent {
     kind: Kind,
     #[serde(default)]
     lasts: u32,
+    /// A sound cluster refuses this operation, so it is never counted.
+    #[serde(default)]
+    refused: bool,
 }
 
 impl Story {
@@ -113,7 +116,7 @@ impl Story {
     /// The counters that its seeds must reach between them: its events, its jobs, and those of `reaches`.
     pub fn counters(&self) -> Vec<String> {
         let mut names = BTreeSet::from_iter(self.reaches.iter().cloned());
-        names.extend(self.events.iter().map(|event| format!("{:?}", event.kind)));
+        names.extend(self.events.iter().filter(|event| !event.refused).map(|event| format!("{:?}", event.kind)));
         names.extend(self.pauses_ms.keys().map(|job| format!("{job:?}")));
         Vec::from_iter(names)
     }
