@@ -365,14 +365,12 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         reader.apply(&run(&model.entries, LogIndex(1), length as u64)).unwrap();
         settle(&mut applier);
         settle(&mut reader);
-        // Each view decides by itself which objects are frequent.
-        let mut expected = reader.applied().progress;
-        expected.frequent = store.progress().frequent;
-        assert_eq!(applier.applied().progress, expected);
+        assert_eq!(applier.applied().progress, reader.applied().progress);
         assert_eq!(state(&applier), state(&reader));
         let checksums = |applier: &Applier| applier.shared().checksums().as_of(LogIndex(length as u64)).unwrap();
         assert_eq!(checksums(&applier).verdicts, checksums(&reader).verdicts);
-        if whole.progress().frequent == expected.frequent {
+        // Each view decides by itself which objects are frequent.
+        if whole.progress().frequent == store.progress().frequent {
             assert_eq!(checksums(&applier).ranges, checksums(&reader).ranges);
         }
         check_checksums(&model, &store, &applier);
