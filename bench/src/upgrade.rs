@@ -62,14 +62,15 @@ async fn upgrade(cluster: &mut Cluster, old: &Path, summaries: &Summaries) -> Re
         summaries.compare().await.with_context(|| format!("after the upgrade of {}", node.name))?;
     }
     begun.push((format!("command format {FORMAT}"), env.now()));
-    // Formats come one at a time. Those that the old program had are refused, and a missed one fails the last step.
-    for format in BULK_FORMAT..FORMAT {
+    // Formats come one at a time. The old program may have had any of them, even the newest.
+    for format in BULK_FORMAT..=FORMAT {
         let upgrade = cluster.processes.home.command(&["log", "upgrade", &format.to_string()]);
-        if succeeds(cluster, upgrade).await.is_ok() {
-            env.sleep(CALM).await;
+        match succeeds(cluster, upgrade).await {
+            Ok(()) => env.sleep(CALM).await,
+            Err(refusal) if refusal.to_string().contains("is in force already") => {}
+            Err(error) => return Err(error),
         }
     }
-    succeeds(cluster, cluster.processes.home.command(&["log", "upgrade", &FORMAT.to_string()])).await?;
     for view in topology.nodes_with(Role::View) {
         let rest = cluster.processes.home.data_of(view.name.as_str()).join("view/facts");
         let converted = eventually(format!("{} has converted its files", view.name)).within(STEP_WITHIN);
