@@ -98,6 +98,14 @@ impl Figures {
         self.figures.last_mut().expect("it was just added").row = Some(row.to_owned());
     }
 
+    /// Writes the figures to standard output. A child process has none, because its parent prints them.
+    pub fn print(&self, json: bool) -> anyhow::Result<()> {
+        if !self.figures.is_empty() {
+            println!("{}", if json { serde_json::to_string_pretty(self)? } else { self.table() });
+        }
+        Ok(())
+    }
+
     /// The figures as text.
     pub fn table(&self) -> String {
         let (rows, others): (Vec<_>, Vec<_>) = self.figures.iter().partition(|figure| figure.row.is_some());

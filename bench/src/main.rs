@@ -194,14 +194,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Scale(args) => query::scale::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };
-    if figures.figures.is_empty() {
-        // A child process; its parent prints the figures.
-    } else if arguments.json {
-        println!("{}", serde_json::to_string_pretty(&figures)?);
-    } else {
-        println!("{}", figures.table());
-    }
-    Ok(())
+    figures.print(arguments.json)
 }
 
 #[cfg(test)]

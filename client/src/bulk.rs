@@ -1,29 +1,27 @@
 //! Transactions of any size, which are sent while they are made.
 
+mod parts;
+
 use crate::client::Client;
 use crate::error::ClientError;
-use crate::load::{BATCH_PAUSE, PATIENCE, is_temporary};
-use beam_wire::command::{Builder, Bulk, Command, PartBuilder, Transact};
+use beam_wire::command::{Builder, Bulk, Command, Transact};
 use beam_wire::env::Size;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::settings::SHAPES_GRAPH;
-use beam_wire::{LogIndex, Term, TermId, TransactionId, Version};
+use beam_wire::{Term, TermId, TransactionId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use futures::stream::{FuturesOrdered, StreamExt};
+use parts::Parts;
 use std::collections::HashMap;
 use std::time::Duration;
 
 /// Shapes of this size fit into the entry that commits them, beside its other content.
 const SHAPES_BYTES: usize = BODY_BYTES_MAX - (65 << 10);
 
-/// Parts that wait for the log: 4 MB.
-const PARTS_IN_FLIGHT: usize = 4;
-
 /// A transaction of any size, which reads nothing. Its facts are sent while they are added, and become readable together when it is
-/// committed. If it is dropped instead, nothing has changed.
+/// committed. If it is dropped instead, nothing has changed, and the views free what it has sent.
 ///
 /// The facts travel in parts. A part that fails temporarily is retried for up to 5 minutes, so any call may take that long. The
 /// timeout of a commit begins when all parts are in the log.
@@ -55,15 +53,6 @@ pub struct BulkTransaction {
     /// node of 0.1.0 refuses shapes in a part.
     shapes: Builder,
     parts: Parts,
-}
-
-/// The parts of a transaction that are sent or on their way.
-struct Parts {
-    client: Client,
-    id: TransactionId,
-    builder: PartBuilder,
-    sending: FuturesOrdered<BoxFuture<'static, Result<Vec<LogIndex>, ClientError>>>,
-    sent: Vec<Vec<LogIndex>>,
 }
 
 impl Client {
@@ -111,7 +100,9 @@ impl Client {
                         }
                     }
                     let own = Transact { terms: Vec::new(), deletes: Vec::new(), inserts: Vec::new(), ..whole };
-                    Ok(Command::Bulk(Bulk { transact: own, clears: Vec::new(), parts: parts.finish().await? }).encode())
+                    let entries = parts.finish().await?;
+                    parts.set_may_commit(true);
+                    Ok(Command::Bulk(Bulk { transact: own, clears: Vec::new(), parts: entries }).encode())
                 }
                 (Err(error), _) => Err(error.into()),
             }
@@ -189,11 +180,10 @@ impl BulkTransaction {
 
     /// A transaction with the same id and the same facts, which are not sent again. At most one of the two is committed.
     pub(crate) async fn fork(&mut self) -> Result<BulkTransaction, ClientError> {
-        let mut parts = Parts::new(&self.client, self.id);
-        match self.small {
-            Some(_) => parts.builder = self.parts.builder.clone(),
-            None => parts.sent = self.parts.finish().await?,
+        if self.small.is_none() {
+            self.parts.finish().await?;
         }
+        let parts = self.parts.fork();
         let (clears, small, shapes) = (self.clears.clone(), self.small.clone(), self.shapes.clone());
         Ok(BulkTransaction { client: self.client.clone(), at: self.at, id: self.id, clears, small, shapes, parts })
     }
@@ -215,7 +205,13 @@ impl BulkTransaction {
                 false => Command::Bulk(Bulk { transact, clears: self.clears.clone(), parts }),
             };
             let client = client.for_one_call();
-            match client.append(self.id, command.encode(), true).await {
+            // The commit may succeed even if this call is dropped.
+            let could_commit = self.parts.set_may_commit(true);
+            let appended = client.append(self.id, command.encode(), true).await;
+            if matches!(appended, Err(ClientError::Refused { .. })) {
+                self.parts.set_may_commit(could_commit);
+            }
+            match appended {
                 // The recovery may have kept an earlier request of this call.
                 Err(error @ ClientError::EpochChanged { .. }) => {
                     client.committed_before_recovery(self.id, Some(read.epoch), &error).await?.1.ok_or(error)
@@ -240,62 +236,4 @@ impl BulkTransaction {
         }
         self.parts.send_if_full().await
     }
-}
-
-impl Parts {
-    fn new(client: &Client, id: TransactionId) -> Parts {
-        let (client, builder, sending) = (client.clone(), PartBuilder::new(), FuturesOrdered::new());
-        Parts { client, id, builder, sending, sent: Vec::new() }
-    }
-
-    async fn send_if_full(&mut self) -> Result<(), ClientError> {
-        let is_full = self.client.env().sizes().is_reached(Size::PartBytes, self.builder.bytes());
-        if is_full { self.send().await } else { Ok(()) }
-    }
-
-    async fn send(&mut self) -> Result<(), ClientError> {
-        let part = std::mem::take(&mut self.builder).build(self.id).into_bodies();
-        self.sending.push_back(Box::pin(append(self.client.clone(), self.id, part)));
-        while self.sending.len() >= PARTS_IN_FLIGHT {
-            self.received().await?;
-        }
-        Ok(())
-    }
-
-    async fn received(&mut self) -> Result<(), ClientError> {
-        if let Some(entries) = self.sending.next().await {
-            // An index that has no part makes the views reject a later commit, which would otherwise lack these facts.
-            self.sent.push(entries.as_ref().map_or_else(|_| vec![LogIndex(0)], Vec::clone));
-            entries?;
-        }
-        Ok(())
-    }
-
-    /// The entries of all parts.
-    async fn finish(&mut self) -> Result<Vec<Vec<LogIndex>>, ClientError> {
-        if !self.builder.is_empty() {
-            self.send().await?;
-        }
-        while !self.sending.is_empty() {
-            self.received().await?;
-        }
-        Ok(self.sent.clone())
-    }
-}
-
-/// Appends a part, and returns the indexes of its entries. An entry that is in the log twice does no harm.
-async fn append(client: Client, id: TransactionId, bodies: Vec<Bytes>) -> Result<Vec<LogIndex>, ClientError> {
-    let (deadline, mut appended) = (client.deadline_after(PATIENCE), Vec::new());
-    for body in bodies {
-        let version = loop {
-            match client.for_one_call().append(id, body.clone(), false).await {
-                Err(error) if is_temporary(&error) && client.env().now() + BATCH_PAUSE < deadline => {
-                    client.env().sleep(BATCH_PAUSE).await;
-                }
-                reply => break reply?.version,
-            }
-        };
-        appended.push(version.index);
-    }
-    Ok(appended)
 }

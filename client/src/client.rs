@@ -233,7 +233,17 @@ impl Client {
         Ok(Client { text_bytes: sparql.len(), calls_out: crate::statement::may_call_out(sparql), ..self.clone() })
     }
 
-    /// A clone for the batches of a load.
+    /// A clone for calls that may outlive the current one, each with this timeout.
+    pub(crate) fn for_background(&self, timeout: Duration) -> Client {
+        Client { timeout, ends: None, request: None, ..self.clone() }
+    }
+
+    /// A clone for the calls that send this command.
+    pub(crate) fn for_command(&self, command: &[u8]) -> Client {
+        Client { text_bytes: command.len(), ..self.clone() }
+    }
+
+    /// A clone for the batches of a load, or the parts of a large transaction.
     pub(crate) fn for_load(&self) -> Client {
         Client { is_loading: true, ..self.clone() }
     }

@@ -1,7 +1,8 @@
 //! Bulk loading, with many transactions in flight.
 //!
 //! A load is paced by credit: it may send one more transaction for each that was acknowledged, and api nodes hold writes back while
-//! the views are behind. So nothing is refused or sent twice.
+//! the views or the links are behind. A window limits the bytes in flight to what commits in two seconds, so that no transaction waits
+//! until it is hedged or timed out.
 
 mod same_database;
 
@@ -11,7 +12,9 @@ use crate::named_load::NamedLoad;
 use beam_wire::command::Builder;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::resilience::Window;
 use beam_wire::{Code, Position, Term, Version};
+use futures::TryFutureExt;
 use futures::stream::{FuturesUnordered, Stream, StreamExt};
 use same_database::SameDatabase;
 use std::collections::BTreeSet;
@@ -30,6 +33,11 @@ pub const FACTS_PER_TRANSACTION: usize = 2000;
 /// The maximum size of the terms and facts of a transaction, in bytes before compression. The rest of the entry is its format,
 /// epoch, id, index and lengths.
 const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX - 128;
+
+/// The window of a load has the bytes that commit within this time. That is longer than the windows of the nodes, so it keeps them full.
+const HORIZON: Duration = Duration::from_secs(2);
+/// Its first size: four of the largest transactions.
+const FIRST_WINDOW_BYTES: usize = 3 << 20;
 
 /// The default of [`LoadOptions::patience`].
 pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
@@ -208,13 +216,18 @@ impl Client {
         let mut refused = None;
         let (mut started, mut complete) = (0, Complete::default());
         let mut probe_at = self.env().now() + SILENCE_MAX;
+        let (began, mut window, mut bytes_in_flight) = (self.env().now(), Window::new(FIRST_WINDOW_BYTES), 0);
         loop {
-            let reads = !ended && failed.is_none() && refused.is_none() && writes.len() < options.in_flight;
+            let has_room = writes.len() < options.in_flight && bytes_in_flight < window.bytes(self.env().now() - began);
+            let reads = !ended && failed.is_none() && refused.is_none() && has_room;
             // Writes continue while the input stream waits.
             tokio::select! {
                 biased;
                 Some(written) = writes.next(), if !writes.is_empty() => match written {
-                    Ok((number, facts, version)) => {
+                    Ok(((number, facts, version), Sent { bytes, ahead_bytes, at })) => {
+                        let now = self.env().now();
+                        bytes_in_flight -= bytes;
+                        window.answered(ahead_bytes, now - at, HORIZON, now - began);
                         if let Err(error) = self.still_has(loaded.version, version, options.patience).await {
                             return Err(LoadError::Write { loaded, error: Box::new(error) });
                         }
@@ -241,7 +254,10 @@ impl Client {
                         if writes.is_empty() {
                             probe_at = self.env().now() + SILENCE_MAX;
                         }
-                        writes.push(self.write_batch(started, batch, file, database, options.patience));
+                        bytes_in_flight += batch.bytes();
+                        let sent = Sent { bytes: batch.bytes(), ahead_bytes: bytes_in_flight, at: self.env().now() };
+                        let writing = self.write_batch(started, batch, file, database, options.patience);
+                        writes.push(writing.map_ok(move |written| (written, sent)));
                         started += 1;
                     }
                     Some(Err(error)) => failed = Some(error),
@@ -324,6 +340,14 @@ impl Client {
             }
         }
     }
+}
+
+/// A transaction in the window of a load.
+struct Sent {
+    bytes: usize,
+    /// The bytes in flight up to and including its own.
+    ahead_bytes: usize,
+    at: Instant,
 }
 
 /// Which transactions are committed, by their numbers in the stream.

@@ -15,6 +15,7 @@ use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
 use beam_wire::message::query::QueryPlan;
 use beam_wire::message::request::{ApiEvaluate, ApiPlan};
 use beam_wire::message::tagged::Encoded;
+use beam_wire::message::vitals::{ApiReady, ApiVitals, Vitals};
 use beam_wire::quic::Peer;
 use beam_wire::{Code, Name, Position, Term};
 use futures::future::BoxFuture;
@@ -159,6 +160,28 @@ impl Client {
     /// As [`Client::api_load`].
     pub async fn health(&self) -> Result<ApiHealthReply, ClientError> {
         self.ask_any(&ApiHealth).await
+    }
+
+    /// What each node has observed of its disks, its links and its process. Nodes that do not respond are missing, and so are those
+    /// of a release without such reports.
+    ///
+    /// # Errors
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    #[doc(hidden)]
+    pub async fn vitals(&self) -> Result<Vec<Vitals>, ClientError> {
+        match self.ask_any(&ApiVitals).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+            reply => reply,
+        }
+    }
+
+    /// Succeeds if such a request would be served now.
+    ///
+    /// # Errors
+    /// Those that the request would get; [`ClientError::NodeTooOld`] if no api node supports the check.
+    #[doc(hidden)]
+    pub async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
+        self.ask_any(&request).await
     }
 
     /// The queries that the cluster refuses, because nodes have ended or hung twice while they ran them. Only an admin gets their

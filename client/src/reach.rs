@@ -10,7 +10,7 @@
 use crate::client::{Client, Inner, lock};
 use crate::error::{ClientError, time_limit};
 use crate::exposure::End;
-use crate::pace::{Extra, text_delay};
+use crate::pace::{Calls, Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::failure::Panics;
@@ -37,9 +37,6 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The hedge delay for an ejected node that is probed with this call: the call must not wait long for it.
 const PROBE_HEDGE_DELAY: Duration = Duration::from_millis(60);
-
-/// The least hedge delay for a batch of a load. A late answer mostly means that the views are behind, and a copy would add to their work.
-const LOAD_HEDGE_DELAY: Duration = Duration::from_secs(5);
 
 /// The pause between two rounds over all api nodes.
 const BETWEEN_ROUNDS: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
@@ -209,7 +206,7 @@ impl Client {
             let error = match outcome {
                 Ok(answer) => {
                     self.request().inspect(|request| request.exposure().answered(&node));
-                    lock(pace).answered(changes.any(), took.saturating_sub(text_delay(self.text_bytes)));
+                    lock(pace).answered(self.calls(changes), took.saturating_sub(text_delay(self.text_bytes)));
                     let mut known = lock(known);
                     known.answered(&node, kind, env.now());
                     // Nodes that were tried before this one and have not answered yet count as failed. Those that were tried after
@@ -301,11 +298,16 @@ impl Client {
         if self.calls_out {
             return self.deadline().saturating_duration_since(self.env().now());
         }
-        let usual = lock(&self.inner().pace).hedge_delay(changes.any());
-        if lock(&self.inner().nodes).is_ejected(node) {
-            return usual.min(PROBE_HEDGE_DELAY);
+        let usual = lock(&self.inner().pace).hedge_delay(self.calls(changes));
+        if lock(&self.inner().nodes).is_ejected(node) { usual.min(PROBE_HEDGE_DELAY) } else { usual }
+    }
+
+    fn calls(&self, changes: Changes) -> Calls {
+        match changes {
+            Changes::Nothing => Calls::Reads,
+            _ if self.is_loading => Calls::Bulk,
+            _ => Calls::Writes,
         }
-        if self.is_loading && changes.any() { usual.max(LOAD_HEDGE_DELAY) } else { usual }
     }
 
     /// Whether another attempt may start now; if not, when to check again.

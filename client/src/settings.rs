@@ -7,8 +7,8 @@ use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{
-    ALLOW_WARNINGS, Analyzer, INFERENCE, Inference, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH,
-    SPATIAL_INDEX, SPATIAL_RELATIONS, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name,
+    ALLOW_WARNINGS, Analyzer, INFERENCE, Inference, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX, QUOTA, RESERVED,
+    SETTINGS_GRAPH, SPATIAL_INDEX, SPATIAL_RELATIONS, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name, quota_of,
 };
 use beam_wire::{Position, Term, TermId, Version};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +33,8 @@ pub struct Settings {
     pub allow_shacl_warnings: bool,
     /// Whether a pattern with a relation of GeoSPARQL, such as `?a geo:sfWithin ?b`, compares the geometries of its ends.
     pub spatial_relations: bool,
+    /// The size of one replica, in bytes, from which inserts are refused.
+    pub quota_bytes: Option<u64>,
 }
 
 impl Settings {
@@ -59,6 +61,9 @@ impl Settings {
                 }
                 (_, value) if predicate == SPATIAL_RELATIONS => {
                     settings.spatial_relations |= TermId::of(&value) == RESERVED.union_is_on.object;
+                }
+                (_, value) if predicate == QUOTA => {
+                    settings.quota_bytes = settings.quota_bytes.into_iter().chain(quota_of(&value)).min();
                 }
                 (_, Term::Iri(graph)) if predicate == ONTOLOGY_GRAPH => settings.ontology_graphs.extend([graph]),
                 (_, Term::Iri(indexed)) if predicate == SPATIAL_INDEX => settings.spatial_indexes.extend([indexed]),
@@ -87,6 +92,14 @@ impl Client {
             let object = row.pop()??;
             Some([Term::Iri(SETTINGS_GRAPH.into()), row.pop()??, object])
         })))
+    }
+
+    /// Sets or removes [`Settings::quota_bytes`], and returns the version of that change. Api nodes follow within a few seconds.
+    ///
+    /// # Errors
+    /// As [`Client::update`]; [`beam_wire::Code::Denied`] unless the client is an admin.
+    pub async fn set_quota(&self, bytes: Option<u64>) -> Result<Version, ClientError> {
+        self.replace_setting(QUOTA, bytes.map(|bytes| bytes.to_string()).as_slice()).await
     }
 
     /// Sets [`Settings::union_default_graph`], and returns the version from which that holds.

@@ -330,7 +330,8 @@ impl Client {
         wait: impl Fn() -> bool + Send + Sync,
     ) -> Result<TransactReply, ClientError> {
         let database = self.own_database()?;
-        let sending = self.anywhere(Kind::ApiTransact, Changes::Same(id), |peer, deadline| {
+        let client = self.for_command(&command);
+        let sending = client.anywhere(Kind::ApiTransact, Changes::Same(id), |peer, deadline| {
             let options = TransactOptions { user: self.user.clone(), is_user_admin: self.is_user_admin };
             let request = TransactRequest { command: command.clone(), wait: wait(), options };
             let request = InDatabase::new(database.clone(), request);

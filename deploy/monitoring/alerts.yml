@@ -158,6 +158,30 @@ groups:
         annotations:
           summary: The p99 of {{ $labels.call }} calls is above 2.5 s. Check queues, lag and round trips.
 
+      - alert: BeamNodeAiling
+        # A lossy link has an alert of its own, which fires once for all nodes that use it.
+        expr: max by (cluster, datacenter, node, kind) (beam_node_ailments{kind!="lossy_link"}) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} reports {{ $labels.kind }}. Run `beam status` for the figures and the remedy."
+
+      - alert: BeamLinkLossy
+        expr: |
+          sum by (cluster, datacenter, to) (max by (cluster, datacenter, node, to) (rate(beam_node_packets_lost_total[2m])))
+          / sum by (cluster, datacenter, to) (max by (cluster, datacenter, node, to) (rate(beam_node_packets_sent_total[2m])))
+          > 0.05
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The link from {{ $labels.datacenter }} to {{ $labels.to }} loses {{ $value | humanizePercentage }} of its packets."
+
+      - alert: BeamLogReopened
+        expr: max by (cluster, datacenter, node) (increase(beam_log_reopenings_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The files of the log on {{ $labels.node }} have failed for a while. Read its log, and check its disk."
+
       - alert: BeamDiskLow
         expr: |
           min by (cluster, datacenter, node) (beam_log_disk_free_bytes) < 5 * 2^30

@@ -2,17 +2,20 @@
 //!
 //! A node starts its transport first, then its roles. Roles reach one another and other nodes by name through `remote`, even within the
 //! same node. If a task that owns state ends, the whole node stops, and its replicas take over. A log disk that fails takes
-//! only the log role out of service.
+//! only the log role out of service, until it works again.
 
 mod audit;
 mod config;
+mod log_role;
 mod memory;
 mod readiness;
 mod restore;
 mod roles;
 mod spare;
 mod start;
+mod vitals;
 
+pub use memory::MemoryPlan;
 pub use readiness::NotReady;
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
 
@@ -24,6 +27,7 @@ use beam_control::telemetry::audit::Audit;
 use beam_control::truncation::TruncateOptions;
 use beam_disk::private;
 use beam_disk::{Disk, open_or_unavailable};
+use beam_engine::Pool;
 use beam_log::LogOptions;
 use beam_log::consensus::timers::TimerSettings;
 use beam_log::storage::options::StoreOptions as LogStoreOptions;
@@ -35,6 +39,7 @@ use beam_view::storage::StoreOptions;
 use beam_wire::command::{Command, FORMAT, NewEpoch};
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::metrics::NodeMetricsReply;
+use beam_wire::message::vitals::Vitals;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, OwnNode, Peers};
 use beam_wire::topology::{self, LiveTopology, Topology};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Role};
@@ -67,6 +72,8 @@ pub struct NodeOptions {
     pub view_directory: PathBuf,
     /// How it stores it, unless the topology says otherwise.
     pub view_store: StoreOptions,
+    /// How it divides the memory of its process; none if that has no known limit.
+    pub memory: Option<MemoryPlan>,
     /// The directory that is watched for a renewed certificate; `None` if there won't be one.
     pub certs: Option<PathBuf>,
     /// The directory for revocations, renewals and quarantined queries that come from other nodes; `None` to forget them at the next start.
@@ -110,8 +117,12 @@ impl NodeOptions {
             may_exit: false,
             is_voter: node.has_role(Role::Log),
         });
+        let memory = MemoryPlan::of(Path::new("/"), &topology, node);
+        let defaults = StoreOptions::default();
+        let cache_bytes = memory.map_or(defaults.cache_bytes, |memory| memory.cache_bytes);
         Ok(NodeOptions {
             watch,
+            memory,
             backup: None,
             audit: None,
             format: FORMAT,
@@ -119,7 +130,7 @@ impl NodeOptions {
             log_disk,
             log_store: log_options(&topology, node).store,
             view_directory: directory.join("view"),
-            view_store: view_store(env, &topology, node),
+            view_store: StoreOptions { cache_bytes, sizes: env.sizes().clone(), ..defaults },
             reset_key: reset_key(env, &directory.join("reset.key"))?,
             credentials,
             certs: Some(certs.to_owned()),
@@ -145,13 +156,6 @@ fn reset_key(env: &Env, path: &Path) -> Result<[u8; 64]> {
             Ok(key)
         }
     }
-}
-
-fn view_store(env: &Env, topology: &Topology, node: &topology::Node) -> StoreOptions {
-    let defaults = StoreOptions::default();
-    let views = topology.nodes_with(Role::View).filter(|view| view.address.ip() == node.address.ip()).count();
-    let cache_bytes = memory::cache_bytes(Path::new("/"), views).unwrap_or(defaults.cache_bytes);
-    StoreOptions { cache_bytes, sizes: env.sizes().clone(), ..defaults }
 }
 
 /// Why a node stops.
@@ -210,6 +214,7 @@ impl Node {
             Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone(), options.audit));
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
+        env.tasks().serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory)).detach();
         env.tasks().serve("trust.spread", trust.clone().spread(peers.clone())).detach();
         if topology.nodes.len() == 1 {
             guard.quarantine.stop_waiting();
@@ -256,6 +261,7 @@ impl Node {
             scratch_directory,
             view_directory: options.view_directory,
             view_store: options.view_store,
+            pool: options.memory.map(|memory| Pool::limited(memory.queries_bytes as usize)).unwrap_or_default(),
         };
         match options.backup {
             None => start.all().await?,
@@ -291,6 +297,18 @@ impl Node {
             Some(roles) => roles.metrics().boxed(),
             None => std::future::ready(Err(CallError::elsewhere(Code::Unavailable, "the node has stopped"))).boxed(),
         }
+    }
+
+    /// A function that returns the node's vitals. It does not keep the node alive.
+    pub fn vitals(&self) -> impl Fn() -> Option<Vitals> + Send + Sync + use<> {
+        let roles = Arc::downgrade(&self.roles);
+        move || Some(roles.upgrade()?.vitals())
+    }
+
+    /// Keeps up to date why the process must be restarted, if only that cures the node.
+    pub fn report_liveness(&self, needs_restart: Arc<Watched<Option<String>>>) {
+        let watching = readiness::watch_liveness(self.env.clone(), self.roles.clone(), needs_restart);
+        self.env.tasks().serve("node.liveness", watching).detach();
     }
 
     /// A function that returns how far the node is with a restore. It does not keep the node alive.

@@ -221,6 +221,7 @@ impl SimCluster {
             certs,
             data: None,
             watch: None,
+            memory: None,
             format: self.formats.get(name).copied().unwrap_or(FORMAT),
             listen: node.address,
             log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_disk::Disk>),
@@ -448,6 +449,11 @@ impl SimCluster {
         self.segments.set_full(&self.view_directory(name), is_full);
     }
 
+    /// Gives the disk of a node's view a size, or takes that away.
+    pub fn set_view_disk_size(&self, name: &Name, bytes: Option<u64>) {
+        self.segments.set_size(&self.view_directory(name), bytes);
+    }
+
     /// A client in a datacenter. It uses api nodes of the `allowed` datacenters only, in this order, and allows each call 30 s.
     pub async fn client(&mut self, datacenter: &Name, allowed: &[Name], role: ClientRole) -> Result<Client> {
         self.client_within(datacenter, allowed, role, Duration::from_secs(30)).await
@@ -556,6 +562,16 @@ pub async fn discover(directory: &Directory, role: Role, is_it: impl Fn(&NodeAdd
 pub async fn all_finished(tasks: &[Task]) -> Result<()> {
     let running = async || Ok(tasks.iter().filter(|task| !task.is_finished()).count());
     eventually("no task runs").within(Duration::from_secs(600)).sees(running, |count| *count == 0).await.map(drop)
+}
+
+/// A text of random letters and digits, which hardly compresses. The same seed gives the same text.
+pub fn noise(seed: u64, bytes: usize) -> String {
+    const LETTERS: &[u8; 62] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
+    // Knuth's linear congruential generator, whose upper bits are good enough.
+    let next =
+        |state: &u64| Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407));
+    let states = std::iter::successors(Some(seed), next).skip(2).take(bytes);
+    states.map(|state| char::from(LETTERS[(state >> 40) as usize % LETTERS.len()])).collect()
 }
 
 /// This many milliseconds.

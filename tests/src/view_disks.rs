@@ -27,6 +27,8 @@ struct State {
     segments: BTreeMap<PathBuf, SimDisk>,
     /// The directories of the nodes whose disks are full.
     full: Vec<PathBuf>,
+    /// The directories of the nodes whose disks have a size.
+    sized: Vec<PathBuf>,
 }
 
 impl ViewDisks {
@@ -66,6 +68,13 @@ impl ViewDisks {
         self.below(directory).iter().for_each(|disk| disk.set_capacity(is_full.then(|| disk.used())));
     }
 
+    /// Gives the disk of a node's one view a size, or takes that away. The view must have opened its files.
+    pub fn set_size(&self, directory: &Path, bytes: Option<u64>) {
+        self.state().sized.retain(|sized| sized != directory);
+        self.state().sized.extend(bytes.map(|_| directory.to_owned()));
+        self.below(directory).iter().for_each(|disk| disk.set_size(bytes));
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("no holder panics")
     }
@@ -99,6 +108,13 @@ impl Disks for ViewDisks {
     }
 
     fn space(&self, directory: &Path) -> Option<DiskSpace> {
+        if self.state().sized.iter().any(|sized| directory.starts_with(sized)) {
+            return self
+                .below(directory)
+                .iter()
+                .filter_map(|disk| disk.space().ok())
+                .min_by_key(|space| space.free_bytes);
+        }
         let is_full = self.state().full.iter().any(|full| directory.starts_with(full));
         Some(DiskSpace { free_bytes: if is_full { 0 } else { TOTAL_BYTES / 2 }, total_bytes: TOTAL_BYTES })
     }

@@ -109,6 +109,14 @@ listed! {
         RevertOnlyDeletes,
         /// A text index finds facts that were deleted after their segment was written.
         SearchFindsDeleted,
+        /// Large entries enter the log as they come, and each retry appends them again.
+        BulkUnpaced,
+        /// A leader counts as sound while its keepalives are acknowledged.
+        LeaderJudgedByKeepalives,
+        /// A log node stays out of service after an error of its files.
+        LogStaysClosed,
+        /// Api nodes accept inserts until the disks of the views are full.
+        InsertsFillViews,
     }
 }
 
@@ -157,6 +165,14 @@ listed! {
         ViewSetAside,
         /// A node uses a renewed certificate.
         CertificateReplaced,
+        /// A leader has answered a large proposal with the copy that it had already.
+        CopyReused,
+        /// A leader has stepped down, because other voters had better links.
+        LeaderResigned,
+        /// A log node has opened its log again after an error of its files.
+        LogReopened,
+        /// An api node has refused inserts, because the disks of views were nearly full.
+        InsertsRefused,
     }
 }
 

@@ -144,6 +144,7 @@ impl Cluster {
             load: Some((&node, &load)),
             checks: None,
             log: &[],
+            vitals: &[],
             expiring: &[],
             configs: &[],
             quarantined: &[],

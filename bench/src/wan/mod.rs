@@ -19,6 +19,7 @@ mod relay;
 mod run;
 mod shape;
 mod table;
+mod thin;
 
 use against::Comparison;
 use anyhow::{Context, Result, ensure};
@@ -60,6 +61,12 @@ pub struct Args {
     /// With --cuts: the clusters that share the work. They run at once, on the same cores
     #[arg(long, default_value_t = 1, value_name = "COUNT", requires = "cuts")]
     clusters: usize,
+    /// Measure only bulk writers, and small calls beside them, on links with this capacity in each direction
+    #[arg(long, value_name = "MBIT", conflicts_with_all = ["cuts", "topology", "etcd", "against", "html", "faults"])]
+    mbit: Option<f64>,
+    /// With --mbit: what each writer writes
+    #[arg(long, default_value_t = 40, value_name = "MIB", requires = "mbit")]
+    mib: usize,
     /// Measure the existing cluster of this topology from here. Nothing fails, and all writes go to a graph of their own, which is
     /// cleared at the end
     #[arg(long, value_name = "FILE", conflicts_with = "profile")]
@@ -110,6 +117,12 @@ pub fn run(args: Args, json: bool) -> Result<()> {
         std::fs::write(file, "").with_context(|| format!("cannot write {}", file.display()))?;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    if let Some(mbit) = args.mbit {
+        ensure!((1.0..=100_000.0).contains(&mbit), "--mbit must be 1 to 100000");
+        ensure!((1..=4096).contains(&args.mib), "--mib must be 1 to 4096");
+        let figures = runtime.block_on(thin::measure(Profile::load(&args.profile)?, mbit, args.mib))?;
+        return figures.print(json);
+    }
     let mut run = match (&args.topology, args.cuts) {
         (Some(topology), _) => runtime.block_on(existing::measure(topology, &args, json))?,
         (None, Some(count)) => runtime.block_on(cuts::measure(&Profile::load(&args.profile)?, &args, count, json))?,

@@ -18,7 +18,8 @@
 //! - slow views are hidden by hedges, which add 5 % to the requests at most, and the slower request is cancelled at once;
 //! - a request under which two nodes were lost goes to no third ([`beam_fanout::exposure`]), and a [quarantined](beam_quarantine) one to none;
 //! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and writes that the views could not follow wait
-//!   ([`version`]).
+//!   ([`version`]);
+//! - inserts are refused before a disk is full or a quota is exceeded, and the parts of failed transactions are freed ([`space`]).
 //!
 //! Api nodes also truncate the log, as far as [`beam_control::truncation`] allows ([`truncate`]).
 //!
@@ -33,9 +34,11 @@ mod history;
 mod indexes;
 mod open;
 mod query;
+mod ready;
 mod serve;
 mod settings;
 mod source;
+mod space;
 mod status;
 mod transact;
 mod truncate;
@@ -105,6 +108,7 @@ pub struct ApiRole {
     _announcing: Task,
     _sweeping: Task,
     _truncation: Task,
+    _watching_space: [Task; 2],
 }
 
 impl ApiRole {
@@ -126,8 +130,20 @@ impl ApiRole {
         let admission = Arc::new(Admission::new(env, options.admit));
         let fanout = Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
         let log_keep = options.truncate.keep;
-        let truncating =
-            truncate::truncate_regularly(env.clone(), log.clone(), views.clone(), fanout.clone(), options.truncate);
+        let space = Arc::new(space::Space::new(env, peers.clone(), directory.clone(), datacenter.clone()));
+        let writes = Arc::new(write::WriteShared::new(env, node.clone(), views.clone(), log.clone(), space.clone()));
+        let watching_space = [
+            env.tasks().serve("api.space", space.clone().ask_regularly()),
+            env.tasks().serve("api.uncommitted", writes.sweeper.clone().sweep_regularly()),
+        ];
+        let truncating = truncate::truncate_regularly(
+            env.clone(),
+            log.clone(),
+            views.clone(),
+            fanout.clone(),
+            space,
+            options.truncate,
+        );
         let truncation = env.tasks().serve("api.truncate", truncating);
         let versions =
             Arc::new(version::Versions::new(env, datacenter.clone(), log.clone(), views.clone(), admission.clone()));
@@ -152,7 +168,7 @@ impl ApiRole {
             sources,
             requests: requests.clone(),
             registry: Arc::new(query::Registry::new(env, quarantine.clone())),
-            writes: Arc::new(write::WriteShared::new(env, views.clone(), log.clone())),
+            writes,
             graph_limit: Arc::new(graph::limit()),
             watch_limit: Arc::new(watch::limit()),
             history_limit: Arc::new(history::limit()),
@@ -187,6 +203,7 @@ impl ApiRole {
             _announcing: env.tasks().serve("api.indexes", indexes.clone().announce_regularly()),
             indexes,
             _truncation: truncation,
+            _watching_space: watching_space,
         })
     }
 

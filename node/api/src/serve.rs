@@ -3,6 +3,7 @@
 use crate::ApiRole;
 use crate::database::{Database, Wanted};
 use crate::open::Transactions;
+use crate::ready;
 use crate::settings::adding_prefixes;
 use crate::status::without_counts;
 use crate::transact::transact;
@@ -27,6 +28,7 @@ use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };
 use beam_wire::message::search::ApiIndexes;
+use beam_wire::message::vitals::{ApiReady, ApiVitals};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, Position};
 use futures::future::BoxFuture;
@@ -114,6 +116,15 @@ impl ApiRole {
                 Kind::ApiHealth => {
                     let mut call = call.open::<ApiHealth>()?;
                     call.reply(&Box::pin(api.status.health()).await).await
+                }
+                Kind::ApiVitals => {
+                    let mut call = call.open::<ApiVitals>()?;
+                    call.reply(&Box::pin(api.status.vitals()).await).await
+                }
+                Kind::ApiReady => {
+                    let mut call = call.open::<ApiReady>()?;
+                    Box::pin(ready::check(&api.databases.default, &call.request, deadline)).await?;
+                    call.reply(&()).await
                 }
                 Kind::ApiBackupDetails => {
                     let mut call = call.open::<ApiBackupDetails>()?;

@@ -2,9 +2,10 @@
 
 use crate::write::verdict::{check_triple_terms, still_known, too_large, wrong_epoch};
 use crate::write::{
-    AwaitVerdict, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, Written, own_envelope,
+    AwaitVerdict, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, Written,
+    own_envelope,
 };
-use beam_wire::command::{BULK_FORMAT, Bulk, Command, STAMP_FORMAT, Stamp};
+use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp};
 use beam_wire::database::Envelope;
 use beam_wire::message::api::TransactReply;
 use beam_wire::message::request::TransactRequest;
@@ -19,7 +20,9 @@ enum Checked {
     /// The entry that commits a transaction.
     Commit(PlannedWrite),
     /// A part of the transaction with this id.
-    Part(TransactionId, SettingsWrite),
+    Part(TransactionId, SettingsWrite, Growth),
+    /// The client has given up a transaction that has parts.
+    Release(Release),
 }
 
 /// Commits a transaction, or appends a part of one.
@@ -40,12 +43,16 @@ pub(crate) async fn transact(
                 writes.commit(&mut AsEncoded { writes, write, deadline }, order).await?;
             Ok(TransactReply { version, verdict })
         }
-        Checked::Part(id, settings) => {
+        Checked::Release(release) => {
+            let recent = writes.versions.recent(deadline).await?;
+            Ok(TransactReply { version: writes.release(release, recent.epoch).await?, verdict: None })
+        }
+        Checked::Part(id, settings, growth) => {
             writes.authorize(settings, sender).await?;
             let recent = writes.versions.recent(deadline).await?;
             check_id(writes, id, recent)?;
             let (version, verdict) =
-                writes.append_part(recent.epoch, id, request.command.clone(), wait, deadline).await?;
+                writes.append_part(recent.epoch, id, request.command.clone(), growth, wait, deadline).await?;
             Ok(TransactReply { version, verdict })
         }
     }
@@ -86,13 +93,23 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
     if Envelope::is_on(body) {
         return Err(own_envelope());
     }
+    if let Some(release) = Release::of(body) {
+        return Ok(Checked::Release(release));
+    }
     check_triple_terms(body)?;
     // Only pieces hold a body of a later format. Views reject any other while its format is not in force.
     if Command::format_of(body).is_ok_and(|format| format > STAMP_FORMAT) {
         return Err(CallError::never(Code::Invalid, "a command must be written in the oldest format that has it"));
     }
 
-    match Command::decode(body).map_err(|error| CallError::never(Code::Invalid, error.to_string()))? {
+    let command = match Command::decode(body) {
+        Ok(command) => command,
+        Err(error) => {
+            let repaired = Bulk::without_repeated_parts(body);
+            return check(&repaired.ok_or_else(|| CallError::never(Code::Invalid, error.to_string()))?);
+        }
+    };
+    match command {
         Command::Transact(transact) => {
             let bulk = Bulk { transact, clears: Vec::new(), parts: Vec::new() };
             PlannedWrite::encoded(&bulk, body.clone()).map(Checked::Commit)
@@ -103,12 +120,12 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
             if part.format() > BULK_FORMAT {
                 return Err(CallError::never(Code::TooLarge, "a part with so long a fact must be written in pieces"));
             }
-            Ok(Checked::Part(part.id, SettingsWrite::of_part(&part)?))
+            Ok(Checked::Part(part.id, SettingsWrite::of_part(&part)?, Growth::of(&part.terms, &part.inserts)))
         }
         Command::Piece(piece) => {
             piece.check_size().map_err(too_large)?;
             // One piece may be a whole part.
-            Ok(Checked::Part(piece.id, SettingsWrite::of_joined(&piece.bytes)?))
+            Ok(Checked::Part(piece.id, SettingsWrite::of_joined(&piece.bytes)?, Growth::Inserts))
         }
         _ => Err(CallError::never(Code::Denied, "clients may append nothing but transactions")),
     }
@@ -127,7 +144,7 @@ mod tests {
         let Ok(Checked::Commit(write)) = check(&body) else { panic!("it is a transaction") };
         assert_eq!((write.epoch, write.id, write.reads.index, write.reads.paths), (Epoch(2), id, LogIndex(8), vec![3]));
         let part = Command::Part(PartBuilder::new().build(id));
-        assert!(matches!(check(&part.encode()), Ok(Checked::Part(of, _)) if of == id));
+        assert!(matches!(check(&part.encode()), Ok(Checked::Part(of, ..)) if of == id));
 
         let refusal = |body: &[u8]| check(&Bytes::copy_from_slice(body)).err().map(|error| error.code);
         let forged = Stamp::untimed(Writer { client: "another".parse().unwrap(), user: None });

@@ -2,6 +2,7 @@
 //!
 //! Every api node checks at random times. The first to find something to truncate does it; truncating again changes nothing.
 
+use crate::space::Space;
 use beam_control::coverage::ViewReport;
 use beam_control::truncation::{TruncateOptions, Truncation, decide};
 use beam_fanout::Fanout;
@@ -27,12 +28,13 @@ pub(super) async fn truncate_regularly(
     log: RemoteLog,
     views: RemoteViews,
     fanout: Arc<Fanout>,
+    space: Arc<Space>,
     options: TruncateOptions,
 ) {
     loop {
         // With jitter: all api nodes would otherwise ask at once.
         env.sleep(INTERVAL.mul_f64(0.5 + env.random_below(1000) as f64 / 1000.0)).await;
-        match truncate(&env, &log, &views, &fanout, &options).await {
+        match truncate(&env, &log, &views, &fanout, &space, &options).await {
             Ok(None) => {}
             Ok(Some((before, truncation))) if truncation.despite.is_empty() => {
                 tracing::info!("truncated the log before entry {before}: no view needs these entries");
@@ -51,6 +53,7 @@ async fn truncate(
     log: &RemoteLog,
     views: &RemoteViews,
     fanout: &Fanout,
+    space: &Space,
     options: &TruncateOptions,
 ) -> Result<Option<(LogIndex, Truncation)>, CallError> {
     let (nodes, backups) = try_join(log_reports(env, log), log.backups(env.now() + INFO_TIMEOUT)).await?;
@@ -62,7 +65,11 @@ async fn truncate(
     let topology = log.network().1.topology();
     let options = topology.map_or_else(|| options.clone(), |topology| options.in_topology(&topology.get()));
     let options = options.with(all.iter().map(|(address, _)| &address.datacenter)).with_backups(&backups.backups);
-    let options = TruncateOptions { keep_from: fanout.kept_from(options.keep).await, ..options };
+    let options = match space.is_log_short() {
+        // Entries that no view and no backup needs are not worth a full disk.
+        true => TruncateOptions { keep: None, keep_from: None, keep_entries: 0, min_bytes: 0, ..options },
+        false => TruncateOptions { keep_from: fanout.kept_from(options.keep).await, ..options },
+    };
     let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else { return Ok(None) };
     let epoch = nodes.iter().filter_map(|info| info.epoch).max();
     let (Some(before), Some(epoch)) = (truncation.before, epoch) else { return Ok(None) };

@@ -212,7 +212,7 @@ impl StorageBackend for DiskFile {
         self.0.len()
     }
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        self.0.read(offset, out)
+        beam_wire::env::off_network(|| self.0.read(offset, out))
     }
     fn set_len(&self, len: u64) -> io::Result<()> {
         self.0.set_len(len)

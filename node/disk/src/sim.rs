@@ -69,6 +69,8 @@ impl SimDisk {
             hangs_after: None,
             failing_reads: 0,
             capacity: None,
+            total_bytes: u64::MAX,
+            opens_fail: false,
             full: None,
         };
         Self { env: env.clone(), booted_after: None, options, state: Arc::new(Mutex::new(state)) }
@@ -146,6 +148,21 @@ impl SimDisk {
     /// Limits the size of all files together; None for no limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.lock().capacity = bytes;
+    }
+
+    /// Makes it a disk of this size, or of none. Unlike with a mere capacity, reserves shrink to their share of that.
+    pub fn set_size(&self, bytes: Option<u64>) {
+        let mut state = self.lock();
+        (state.capacity, state.total_bytes) = (bytes, bytes.unwrap_or(u64::MAX));
+    }
+
+    /// Makes opening and creating files fail, as without free file descriptors, or succeed again. Open files work.
+    pub fn fail_opens(&self, fail: bool) {
+        self.lock().opens_fail = fail;
+    }
+
+    fn check_descriptors(state: &State) -> io::Result<()> {
+        if state.opens_fail { Err(rustix::io::Errno::MFILE.into()) } else { Ok(()) }
     }
 
     /// From the n-th operation from now (the first is 1), this many operations that need space fail, as if another
@@ -255,6 +272,7 @@ impl Disk for SimDisk {
     fn create(&self, name: &str) -> io::Result<DiskFile> {
         let mut state = self.lock();
         self.check_process(&state)?;
+        Self::check_descriptors(&state)?;
         state.operate()?;
         state.check_full()?;
         let file = state.next_file;
@@ -267,6 +285,7 @@ impl Disk for SimDisk {
     fn open(&self, name: &str) -> io::Result<DiskFile> {
         let mut state = self.lock();
         self.check_process(&state)?;
+        Self::check_descriptors(&state)?;
         state.opened += 1;
         let file = state.find(name)?;
         Ok(self.file(&state, file))
@@ -304,8 +323,7 @@ impl Disk for SimDisk {
         let state = self.lock();
         self.check_process(&state)?;
         let capacity = state.capacity.unwrap_or(u64::MAX);
-        // The size is large enough for any reserve.
-        Ok(DiskSpace { free_bytes: capacity.saturating_sub(state.used()), total_bytes: u64::MAX })
+        Ok(DiskSpace { free_bytes: capacity.saturating_sub(state.used()), total_bytes: state.total_bytes })
     }
 
     fn len(&self, name: &str) -> io::Result<u64> {

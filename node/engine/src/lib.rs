@@ -88,7 +88,7 @@ pub use error::QueryError;
 pub use fragment::{ALL_ID_PREFIXES, Spool, Spooled, centres_of, execute_fragment, id_prefix};
 pub use ids::{Id, Ids, KeyTerms};
 pub use inference::{Clears, Schemas};
-pub use memory::{Held, Memory, Pool};
+pub use memory::{Held, Memory, Pool, pool_bytes};
 pub use operators::Cores;
 pub use output::{CHUNK_BYTES, Event, Summary, execute};
 pub use oxrdf::Variable;

@@ -19,10 +19,17 @@ const FREED_DIVISOR: usize = 16;
 /// A buffer spills at a third of its limit. With less than this, terms would be in too many runs.
 const BUFFER_BYTES_MIN: usize = 64 << 20;
 
-/// The memory of all queries of a view or an api node. Clones share it.
+/// The most that a pool takes unless it is limited, if one query may take so many bytes.
+pub fn pool_bytes(query_bytes: usize) -> usize {
+    query_bytes.max(crate::MEMORY_BYTES).saturating_mul(POOL_QUERIES).saturating_add(RESERVE_BYTES)
+}
+
+/// The memory of all queries of a node. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Pool {
     used: Arc<AtomicUsize>,
+    /// What the process can spare for it, including the reserve.
+    limit_bytes: Option<usize>,
     tenants: Arc<Mutex<BTreeMap<Name, Weak<Tenant>>>>,
     pub(crate) tenant: Option<Arc<Tenant>>,
 }
@@ -36,6 +43,15 @@ pub(crate) struct Tenant {
 }
 
 impl Pool {
+    /// A pool that takes at most so many bytes, whatever its queries may. One query gets at most half of them.
+    pub fn limited(limit_bytes: usize) -> Pool {
+        Pool { limit_bytes: Some(limit_bytes), ..Pool::default() }
+    }
+
+    fn reserve_bytes(&self) -> usize {
+        self.limit_bytes.map_or(RESERVE_BYTES, |limit| RESERVE_BYTES.min(limit / 8))
+    }
+
     /// The same pool for the queries of a tenant, which together leave room for one of the largest size.
     pub fn for_tenant(&self, tenant: Option<&Name>) -> Pool {
         let share = tenant.map(|tenant| {
@@ -65,6 +81,7 @@ pub struct Memory {
 
 impl Memory {
     pub fn new(max: usize, pool: Pool) -> Arc<Memory> {
+        let max = pool.limit_bytes.map_or(max, |limit| max.min(limit / 2));
         Arc::new(Memory { max, used: AtomicUsize::new(0), pool })
     }
 
@@ -134,7 +151,8 @@ impl Memory {
     }
 
     fn pool_max(&self) -> usize {
-        self.max.max(crate::MEMORY_BYTES).saturating_mul(POOL_QUERIES)
+        let limit_bytes = self.pool.limit_bytes.map_or(usize::MAX, |limit| limit - self.pool.reserve_bytes());
+        self.max.max(crate::MEMORY_BYTES).saturating_mul(POOL_QUERIES).min(limit_bytes)
     }
 }
 
@@ -158,7 +176,7 @@ impl Held {
         if grows && query > self.memory.max {
             return Err(self.memory.exceeded(self.what));
         }
-        let reserve = if query <= SMALL_BYTES { RESERVE_BYTES } else { 0 };
+        let reserve = if query <= SMALL_BYTES { self.memory.pool.reserve_bytes() } else { 0 };
         if grows && pool > self.memory.pool_max().saturating_add(reserve) {
             let message = format!("the queries of this node hold {} MiB already. Retry later", pool >> 20);
             return Err(CallError::later(Code::Overloaded, 500, message).into());

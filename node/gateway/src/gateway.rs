@@ -7,7 +7,7 @@ use super::changes::{self, Feeds};
 use super::connection::Connection;
 use super::drain::{Drain, DrainOptions};
 use super::exchange::Exchange;
-use super::health::{self, Health};
+use super::health::Health;
 use super::known::Known;
 use super::login::{self, Login};
 use super::mcp::{self, Mcp};
@@ -29,7 +29,7 @@ use beam_control::telemetry::traces;
 use beam_control::telemetry::traces::Span;
 use beam_engine::Pool;
 use beam_wire::DatabaseName;
-use beam_wire::env::{Env, Task};
+use beam_wire::env::{Env, Task, Watched};
 use beam_wire::topology::Topology;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -63,13 +63,26 @@ pub struct GatewayOptions {
     pub drain: DrainOptions,
     /// For a cluster in this process.
     pub controls: Option<Controls>,
+    /// Why a node in this process must be restarted. While there is a reason, `/health/live` fails.
+    pub needs_restart: Arc<Watched<Option<String>>>,
 }
 
 impl GatewayOptions {
     /// Without TLS and tokens.
     pub fn new(listen: SocketAddr) -> GatewayOptions {
-        let (site, limits, mcp, drain) = Default::default();
-        GatewayOptions { listen, site, tokens: None, login: None, audit: None, limits, mcp, drain, controls: None }
+        let (site, limits, mcp, drain, needs_restart) = Default::default();
+        GatewayOptions {
+            listen,
+            site,
+            tokens: None,
+            login: None,
+            audit: None,
+            limits,
+            mcp,
+            drain,
+            controls: None,
+            needs_restart,
+        }
     }
 
     /// Refuses to serve other machines without tokens, or without TLS unless a proxy has that.
@@ -138,7 +151,7 @@ pub fn start(upstream: Upstream, options: GatewayOptions) -> BoxFuture<'static, 
 
 async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, GatewayError> {
     options.check()?;
-    let GatewayOptions { listen, site, tokens, login, audit, limits, mcp, drain, controls } = options;
+    let GatewayOptions { listen, site, tokens, login, audit, limits, mcp, drain, controls, needs_restart } = options;
     let drain = Arc::new(Drain::new(drain));
     let Upstream { topology, clients: [client, status, metrics, health] } = upstream;
     let (env, tls) = (client.env().clone(), site.tls.clone());
@@ -154,7 +167,7 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
         mcp,
         monitor,
         controls,
-        health: Health::new(health, drain.clone()),
+        health: Health::new(health, drain.clone(), needs_restart),
         known: Known::default(),
         shares: Shares::new(Work::in_all),
         texts: Pool::default(),
@@ -211,7 +224,7 @@ impl Gateway {
         let is_traced = matches!(route, Route::Sparql(_) | Route::Store(_) | Route::Rdf4j(_) | Route::Mcp);
         let has_plain_errors = matches!(route, Route::Rdf4j(_)) && !problem::is_accepted(headers);
         let mut span = if is_traced { Span::of_request(method.as_str(), name, parent) } else { Span::default() };
-        let is_routine = matches!(route, Route::Health | Route::Liveness | Route::Ping)
+        let is_routine = matches!(route, Route::Health | Route::WriteHealth | Route::Liveness | Route::Ping)
             || request.uri().path().starts_with("/assets/");
         let record = match self.audit.as_ref().filter(|_| !is_routine) {
             Some(audit) => Record::begin(audit, &request, address, span.trace_or(env.random_u128())),
@@ -259,7 +272,8 @@ impl Gateway {
         let is_preflight = head.method == Method::OPTIONS && head.headers.contains_key("origin");
         match route {
             Route::Health if !is_preflight => return Box::pin(self.health.readiness(&head, &self.access)).await,
-            Route::Liveness if !is_preflight => return Ok(health::liveness()),
+            Route::WriteHealth if !is_preflight => return Box::pin(self.health.takes_writes(&self.access)).await,
+            Route::Liveness if !is_preflight => return self.health.liveness(),
             Route::Ping if !is_preflight => return Ok(datasets::ping(self.client.env())),
             _ => {}
         }

@@ -1,7 +1,7 @@
-//! The health check for load balancers. It needs no token and no Host, so it tells no details.
+//! The health checks for load balancers. They need no token and no Host, so they return no details.
 //!
-//! It asks the cluster for a version, as the first step of every request does. That takes no slot of a query, so busy gateways do not
-//! all leave their pool at once.
+//! An api node tries what a request would need: it reads from a replica of each partition, and for writes asks the log and the disks.
+//! That takes no slot of a query, so busy gateways do not all leave their pool at once.
 
 use super::access::Access;
 use super::body::{Response, whole};
@@ -9,7 +9,9 @@ use super::drain::Drain;
 use super::monitor::Latest;
 use super::parameters::Parameters;
 use super::problem::Problem;
-use beam_client::Client;
+use beam_client::{Client, ClientError};
+use beam_wire::env::Watched;
+use beam_wire::message::vitals::ApiReady;
 use beam_wire::{Code, Position};
 use hyper::http::request::Parts;
 use std::sync::Arc;
@@ -22,48 +24,80 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 pub struct Health {
     client: Client,
     drain: Arc<Drain>,
+    needs_restart: Arc<Watched<Option<String>>>,
     latest: Latest<()>,
     recent: Latest<()>,
+    write: Latest<()>,
 }
 
 impl Health {
-    pub fn new(client: Client, drain: Arc<Drain>) -> Health {
-        Health { client: client.within(TIMEOUT), drain, latest: Latest::default(), recent: Latest::default() }
+    pub fn new(client: Client, drain: Arc<Drain>, needs_restart: Arc<Watched<Option<String>>>) -> Health {
+        let (latest, recent, write) = Default::default();
+        Health { client: client.within(TIMEOUT), drain, needs_restart, latest, recent, write }
+    }
+
+    /// Answers `/health/live`: the process serves HTTP, and a restart would not repair anything.
+    pub fn liveness(&self) -> Result<Response, Problem> {
+        match self.needs_restart.read(Option::is_some) {
+            true => Err(Problem::of_code(Code::Unavailable, "the process must be restarted")),
+            false => Ok(passed()),
+        }
     }
 
     /// Answers `/health`: whether requests at a position would be served.
     pub async fn readiness(&self, head: &Parts, access: &Access) -> Result<Response, Problem> {
-        let env = self.client.env();
         let mut parameters = Parameters::default();
         parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
-        let (position, check, failure) = match parameters.one("at")? {
+        let (position, last, failure) = match parameters.one("at")? {
             None | Some("latest") => (Position::Latest, &self.latest, "the latest version cannot be read"),
             Some("recent") => (Position::Recent, &self.recent, "the cluster cannot be read"),
             Some(_) => return Err(Problem::invalid("`at` of /health must be latest or recent")),
         };
+        self.check(ApiReady::Read(position), last, failure, access).await
+    }
+
+    /// Answers `/health/write`: whether an insert would be taken.
+    pub async fn takes_writes(&self, access: &Access) -> Result<Response, Problem> {
+        self.check(ApiReady::Write, &self.write, "the cluster takes no writes", access).await
+    }
+
+    async fn check(
+        &self,
+        request: ApiReady,
+        last: &Latest<()>,
+        failure: &str,
+        access: &Access,
+    ) -> Result<Response, Problem> {
+        let env = self.client.env();
         if !self.drain.check(env.now()) {
             return Err(Problem::of_code(Code::Unavailable, "the gateway is draining, and will stop"));
         }
         access.check()?;
         let asking = async {
-            let read = match self.client.version_of(position).await {
-                // The gateway's certificate need not include `default`.
-                Err(error) if error.code() == Some(Code::NoDatabase) => {
-                    self.client.database_list(position).await.map(drop)
-                }
-                read => read.map(drop),
-            };
-            read.map_err(|error| {
+            self.ask(request).await.map_err(|error| {
                 tracing::debug!("the health check failed: {error}");
                 Problem::of_code(Code::Unavailable, format!("{failure}: run `beam status`"))
             })
         };
-        check.get(env, asking).await?;
-        Ok(liveness())
+        last.get(env, asking).await?;
+        Ok(passed())
+    }
+
+    async fn ask(&self, request: ApiReady) -> Result<(), ClientError> {
+        let position = match (self.client.check_ready(request.clone()).await, request) {
+            // Api nodes of earlier releases can only name a version.
+            (Err(ClientError::NodeTooOld { .. }), ApiReady::Read(position)) => position,
+            (checked, _) => return checked,
+        };
+        match self.client.version_of(position).await {
+            // The gateway's certificate need not include `default`.
+            Err(error) if error.code() == Some(Code::NoDatabase) => self.client.database_list(position).await.map(drop),
+            read => read.map(drop),
+        }
     }
 }
 
-/// Answers `/health/live`: the process serves HTTP. A restart would not repair anything else.
-pub fn liveness() -> Response {
+/// The answer to a check that has passed.
+pub fn passed() -> Response {
     whole("text/plain; charset=utf-8", "ok\n")
 }

@@ -13,11 +13,12 @@ use beam_control::health::{Health, Reports, diagnose};
 use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::metrics::Failure;
 use beam_control::telemetry::prometheus::{Exposition, MEDIA_TYPE};
-use beam_control::telemetry::{activity, metrics};
+use beam_control::telemetry::{activity, metrics, stderr};
 use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
 use beam_wire::message::config::ConfigReport;
 use beam_wire::message::metrics::{ApiMetricsReply, Histogram};
+use beam_wire::message::vitals::Vitals;
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Name, Position};
 use serde_json::Value;
@@ -49,6 +50,7 @@ pub struct Monitor {
     pub topology: Arc<Topology>,
     status: Latest<Status>,
     configs: Latest<Vec<ConfigReport>>,
+    vitals: Latest<Vec<Vitals>>,
     has_only_default: Latest<bool>,
     /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
@@ -93,6 +95,7 @@ impl Monitor {
             status,
             metrics,
             configs: Latest::default(),
+            vitals: Latest::default(),
             has_only_default: Latest::default(),
             responses: Mutex::default(),
             errors: Arc::default(),
@@ -102,6 +105,10 @@ impl Monitor {
     /// The topology as it is now.
     fn current_topology(&self) -> Arc<Topology> {
         self.client.topology().unwrap_or_else(|| self.topology.clone())
+    }
+
+    async fn vitals(&self) -> Result<Arc<Vec<Vitals>>, Problem> {
+        self.vitals.get(self.client.env(), async { Ok(self.metrics_client.vitals().await?) }).await
     }
 
     /// Counts a response.
@@ -118,14 +125,19 @@ impl Monitor {
     ) -> Result<Response, Problem> {
         let caller = &exchange.caller;
         caller.require(Right::Monitor)?;
-        let (health, nodes, shows_facts) =
-            futures::join!(self.health(caller, |_, health| health), self.metrics(), self.shows_facts(caller));
+        let health = self.health(caller, |_, health| health);
+        let (health, nodes, vitals, shows_facts) =
+            futures::join!(health, self.metrics(), self.vitals(), self.shows_facts(caller));
         let mut exposition = Exposition::new(&self.topology.cluster);
         let unknown = |problem: &Problem| tracing::warn!("metrics of the cluster are missing: {problem}");
         metrics::of_cluster(&mut exposition, health.inspect_err(unknown).ok().as_ref());
         if let Ok(nodes) = nodes.inspect_err(unknown) {
             metrics::of_nodes(&mut exposition, &nodes.1.nodes);
         }
+        if let Ok(all) = vitals.inspect_err(unknown) {
+            all.iter().for_each(|vitals| metrics::of_vitals(&mut exposition, vitals));
+        }
+        metrics::of_stderr(&mut exposition, stderr::lost_lines());
         metrics::of_certificate(&mut exposition, "client", self.client.certificate_expiry());
         if let Some(tls) = tls {
             metrics::of_certificate(&mut exposition, "https", tls.expiry());
@@ -213,8 +225,8 @@ impl Monitor {
             Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
         };
         let configs = self.configs.get(self.client.env(), async { Ok(self.client.config_reports().await?) });
-        let (status, metrics, configs) =
-            futures::join!(self.status.get(self.client.env(), asking), self.metrics(), configs);
+        let (status, metrics, configs, vitals) =
+            futures::join!(self.status.get(self.client.env(), asking), self.metrics(), configs, self.vitals());
         let (status, (node, load), checks, quarantined, past, backups) = &*status?;
         // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
         let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
@@ -236,6 +248,7 @@ impl Monitor {
             log: &log,
             expiring: &expiring,
             configs: &configs?,
+            vitals: &vitals?,
             quarantined: &quarantined,
             topology: &self.current_topology(),
         };

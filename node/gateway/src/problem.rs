@@ -10,6 +10,7 @@ use beam_rdf::read::ReadError;
 use beam_rdf::write::Triples;
 use beam_rdf::write::WriteError;
 use beam_wire::database::DatabaseNameError;
+use beam_wire::message::space::is_no_room;
 use beam_wire::{Code, DatabaseName};
 use hyper::header::{ACCEPT, ALLOW, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
@@ -146,6 +147,7 @@ impl Problem {
             Code::Conflict | Code::WrongEpoch | Code::Ahead | Code::DatabaseExists => StatusCode::CONFLICT,
             Code::TooOld | Code::Discarded => StatusCode::GONE,
             Code::TooLarge | Code::QueryTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
+            Code::Storage if is_no_room(code, &detail) => StatusCode::INSUFFICIENT_STORAGE,
             Code::Internal => StatusCode::INTERNAL_SERVER_ERROR,
             Code::UnknownKind => StatusCode::NOT_IMPLEMENTED,
             // Not 503, which clients repeat by themselves.

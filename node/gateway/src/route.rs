@@ -39,6 +39,7 @@ pub enum Route {
     Ping,
     Metrics,
     Health,
+    WriteHealth,
     Liveness,
     Page,
 }
@@ -95,6 +96,7 @@ impl Route {
         match path.trim_end_matches('/') {
             "/metrics" => Route::Metrics,
             "/health" => Route::Health,
+            "/health/write" => Route::WriteHealth,
             "/health/live" => Route::Liveness,
             path if path.starts_with(super::mcp::sign_in::METADATA) => Route::ResourceMetadata,
             path => Route::of_data(path),
@@ -142,6 +144,7 @@ impl Route {
             Route::Datasets | Route::Ping => "/db/$",
             Route::Metrics => "/metrics",
             Route::Health => "/health",
+            Route::WriteHealth => "/health/write",
             Route::Liveness => "/health/live",
             Route::Page => "/",
         }

@@ -2,7 +2,7 @@
 
 use super::body::{Request, Response};
 use super::encoding::Coding;
-use super::health::liveness;
+use super::health::passed;
 use super::problem::Problem;
 use super::server::Server;
 use super::site::{Readers, Site, protect};
@@ -20,6 +20,9 @@ pub trait Source: Send + Sync + 'static {
 
     /// Whether it has caught up, or else why not. It does not wait, because probes have short timeouts.
     fn readiness(&self) -> Result<(), String>;
+
+    /// Fails if only a restart cures the node, and says why. It does not wait either.
+    fn liveness(&self) -> Result<(), String>;
 }
 
 /// Serves `/metrics`, `/health` and `/health/live`.
@@ -42,14 +45,15 @@ async fn answer(request: Request, address: SocketAddr, source: Arc<dyn Source>) 
         true => Site::default().check_host(&head, &Default::default(), false).map(drop),
         false => Ok(()),
     };
+    let checked = |outcome: Result<(), String>, failure: &str| match outcome {
+        Ok(()) => Ok(passed()),
+        // A probe may send any Host, but only a request for a known one learns the reason.
+        Err(why) if check_host().is_ok() => Err(Problem::of_code(Code::Unavailable, why)),
+        Err(_) => Err(Problem::of_code(Code::Unavailable, failure)),
+    };
     match head.uri.path() {
-        "/health/live" => Ok(liveness()),
-        "/health" => match source.readiness() {
-            Ok(()) => Ok(liveness()),
-            // A probe may send any Host, but only a request for a known one learns the reason.
-            Err(why) if check_host().is_ok() => Err(Problem::of_code(Code::Unavailable, why)),
-            Err(_) => Err(Problem::of_code(Code::Unavailable, "the node is not ready")),
-        },
+        "/health/live" => checked(source.liveness(), "the node must be restarted"),
+        "/health" => checked(source.readiness(), "the node is not ready"),
         "/metrics" => {
             check_host()?;
             Coding::accepted(&head.headers).respond(MEDIA_TYPE, source.metrics().await.into())

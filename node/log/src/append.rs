@@ -4,8 +4,13 @@
 //! goes to openraft in batches; otherwise it is forwarded to the leader over one long-lived stream ([`forward`]).
 //! Proposals left undecided by a leader change are proposed again under the same origin, so appends are at-least-once.
 //! Every proposal is answered within its deadline, with its index or with an error.
+//!
+//! Small entries and bulk entries take this way apart, each [`Class`] on its own streams. The leader's [`backlog`] admits bulk entries
+//! only as fast as a majority takes them, so a small entry finds little in front of it.
 
+pub(crate) mod backlog;
 mod forward;
+mod propose;
 pub(crate) mod queue;
 
 use super::backups::KnownBackups;
@@ -18,33 +23,33 @@ use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
 use crate::consensus::quorum::Quorum;
 use crate::consensus::transfer::Transfers;
-use crate::types::{LogCommand, LogTypes};
-use beam_wire::Timestamp;
-use beam_wire::command::Stamp;
+use backlog::Backlog;
+use beam_remote::log::pipeline::Class;
 use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
 use beam_wire::ids::{LogIndex, Name};
-use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals};
+use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposals};
 use beam_wire::quic::Handle;
-use futures::StreamExt;
-use openraft::errors::ClientWriteError;
-use openraft::raft::WriteResult;
-use queue::{PendingAnswer, Queue, Queued};
+use queue::{Line, PendingAnswer, Queue};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// Backpressure: while this many bytes of a call are unanswered, its next item is not read.
 const CALL_BYTES_MAX: usize = 8 << 20;
-/// The size limit of a batch to openraft, unless one proposal alone is larger: about one flush.
-const BATCH_BYTES_MAX: usize = 1 << 20;
+/// While the log has a leader and a quorum, a stream of bulk entries may be without an answer for this long. The largest entry takes
+/// that time at 250 kbit/s.
+const BULK_SILENCE_MAX: Duration = Duration::from_secs(30);
 /// The pause after openraft refuses proposals. A new leader does so until a majority has answered it. Shorter than any
 /// round trip between datacenters.
 const REFUSED_PAUSE: Duration = Duration::from_millis(10);
 
-/// The dependencies of appends. Cheap to clone.
+/// The dependencies of the appends of one class. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Appends {
+    pub class: Class,
+    pub backlog: Arc<Backlog>,
     pub group: Group,
     pub network: Network,
     pub readiness: Readiness,
@@ -68,10 +73,13 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
     let mut pending_bytes = 0;
     let mut more = true;
     let mut outcome = Ok(());
+    // Since when the stream has owed an answer.
+    let mut silent_since = group.env.now();
     while more || !pending.is_empty() {
         let reads = more && pending_bytes < CALL_BYTES_MAX;
         tokio::select! { biased;
-            first = appends.first_answer(&mut pending), if !pending.is_empty() => {
+            first = appends.first_answer(&mut pending, silent_since), if !pending.is_empty() => {
+                silent_since = group.env.now();
                 let mut indexes = vec![first?];
                 pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
                 // Include all other answers that are available. A channel that is closed without one must stay for `first_answer`.
@@ -95,6 +103,9 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
                         more = false;
                         continue;
                     }
+                    if pending.is_empty() {
+                        silent_since = group.env.now();
+                    }
                     let deadline = group.env.now() + group.options.append_timeout;
                     let deadline = call.deadline.map_or(deadline, |d| d.min(deadline));
                     for proposal in proposals {
@@ -102,7 +113,7 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
                             (group.options.admission.0)(&call.peer.identity, &proposal.body)?;
                             appends.clocks.check(&group.env, &proposal.body)?;
                         }
-                        let new = queue.push(&group.options.node, proposal, forwarded, deadline)?;
+                        let new = queue.push(&group.options.node, appends.class, proposal, forwarded, deadline)?;
                         pending_bytes += new.bytes;
                         pending.push_back(new);
                     }
@@ -115,7 +126,8 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
 
 /// Passes queued proposals to the leader, for as long as the node runs.
 pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
-    let Appends { group, readiness, transfers, full_disks, queue, .. } = &appends;
+    let Appends { group, readiness, transfers, full_disks, .. } = &appends;
+    let queue = appends.line();
     let mut changes = transfers.changes();
     loop {
         queue.filled().await;
@@ -127,7 +139,7 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
             Leader::ThisNode if appends.has_just_lost_majority() => group.env.sleep(REFUSED_PAUSE).await,
             Leader::ThisNode if readiness.bootstrap.is_initialized() => match full_disks.blocking() {
                 None if readiness.store.is_behind() => group.env.sleep(REFUSED_PAUSE).await,
-                None => appends.propose(queue.take(BATCH_BYTES_MAX)).await?,
+                None => appends.propose().await?,
                 Some(nodes) => queue.refuse(|_| true, &LogCallError::DiskFull { nodes: names(&nodes) }),
             },
             Leader::ThisNode => {
@@ -170,13 +182,29 @@ fn check_runs(runs: bool) -> Result<(), LogCallError> {
 }
 
 impl Appends {
-    /// Waits for the oldest answer, at most until its deadline. Safe to cancel.
-    async fn first_answer(&self, pending: &mut VecDeque<PendingAnswer>) -> Result<LogIndex, CallError> {
+    fn line(&self) -> &Line {
+        self.queue.line(self.class)
+    }
+
+    /// Waits for the oldest answer, at most until its deadline. That of a bulk entry moves while the log works. Safe to cancel.
+    async fn first_answer(
+        &self,
+        pending: &mut VecDeque<PendingAnswer>,
+        silent_since: Instant,
+    ) -> Result<LogIndex, CallError> {
         let Some(oldest) = pending.front_mut() else { return std::future::pending().await };
-        match self.group.env.timeout_at(oldest.deadline, &mut oldest.answer).await {
-            Ok(Ok(answer)) => Ok(answer?),
-            Ok(Err(_)) => Err(stopped("its append queue has ended").into()),
-            Err(_) => Err(self.timed_out().await.into()),
+        let env = &self.group.env;
+        loop {
+            match env.timeout_at(oldest.deadline, &mut oldest.answer).await {
+                Ok(Ok(answer)) => return Ok(answer?),
+                Ok(Err(_)) => return Err(stopped("its append queue has ended").into()),
+                Err(_) => {}
+            }
+            let may_wait = self.class == Class::Bulk && env.now() < silent_since + BULK_SILENCE_MAX;
+            match self.timed_out().await {
+                LogCallError::Slow { .. } if may_wait => oldest.deadline = env.now() + Duration::from_secs(1),
+                error => return Err(error.into()),
+            }
         }
     }
 
@@ -189,17 +217,29 @@ impl Appends {
             && answers.has_majority(now, self.group.timers().election_max)
     }
 
+    /// Whether the leader has been in contact with this node and with a majority just now.
+    fn has_working_leader(&self) -> bool {
+        let within = self.group.timers().election_max * 2;
+        match self.group.is_leader() {
+            true => self.leadership.answers().has_majority(self.group.env.now(), within),
+            false => self.leadership.silence() < within,
+        }
+    }
+
     /// Why a proposal was not answered in time.
     async fn timed_out(&self) -> LogCallError {
         if let Some(blocker) = self.readiness.bootstrap.blocker() {
             return LogCallError::NotInitialized { blocker: blocker.to_string() };
         }
         let quorum = Quorum::now(&self.group, &self.network).await;
+        let is_led = !quorum.is_lost() && self.has_working_leader();
         match self.group.leader() {
             // A node still names its last leader when the quorum is lost.
-            Leader::Other { node, .. } if !quorum.is_lost() && !self.queue.is_connected_to(&node.node) => {
+            Leader::Other { node, .. } if !quorum.is_lost() && !self.line().is_connected_to(&node.node) => {
                 LogCallError::LeaderUnreachable { me: self.group.options.node.clone(), leader: node.node }
             }
+            Leader::Other { node, .. } if is_led => LogCallError::Slow { leader: node.node },
+            Leader::ThisNode if is_led => LogCallError::Slow { leader: self.group.options.node.clone() },
             leader => {
                 let elsewhere = quorum.is_lost() && matches!(leader, Leader::Other { .. });
                 LogCallError::NoQuorum { quorum: quorum.to_string(), elsewhere }
@@ -211,53 +251,6 @@ impl Appends {
     /// leader themselves.
     fn refuse_forwarded(&self, leader: Option<Name>) {
         let me = self.group.options.node.clone();
-        self.queue.refuse(|proposal| proposal.forwarded, &LogCallError::NotLeader { me, leader });
-    }
-
-    /// Hands a batch to openraft. The answers arrive in a task of their own.
-    async fn propose(&self, batch: Vec<Queued>) -> Result<(), LogCallError> {
-        if batch.is_empty() {
-            return Ok(());
-        }
-        let time = self.readiness.store.advance_time(self.clocks.now(&self.group.env));
-        let commands: Vec<LogCommand> = batch.iter().map(|queued| command(&queued.proposal, time)).collect();
-        let mut answers = self.group.raft.client_write_many(commands).await.map_err(stopped)?;
-        let (env, queue) = (self.group.env.clone(), self.queue.clone());
-        let answering = async move {
-            let mut undecided = Vec::new();
-            for queued in batch {
-                match answers.next().await {
-                    Some(Ok(answer)) => undecided.extend(settle(answer, queued)),
-                    // openraft has stopped, and so does this node.
-                    Some(Err(_)) | None => return,
-                }
-            }
-            if !undecided.is_empty() {
-                queue.pause(env.now() + REFUSED_PAUSE);
-                queue.put_back(undecided.into_iter());
-            }
-        };
-        self.group.env.tasks().serve("log.append.answers", answering).detach();
-        Ok(())
-    }
-}
-
-fn command(proposal: &Proposal, time: Timestamp) -> LogCommand {
-    let origin = proposal.origin.clone().expect("the queue gives every proposal an origin");
-    LogCommand::Data { origin, body: Stamp::with_time(&proposal.body, time) }
-}
-
-/// Answers a proposal that is decided, and returns one that is not.
-fn settle(answer: WriteResult<LogTypes>, queued: Queued) -> Option<Queued> {
-    match answer {
-        Ok(written) => {
-            queued.answer(Ok(written.response));
-            None
-        }
-        // This node is not the leader, or not yet, or no longer: the queue finds the leader.
-        Err(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => Some(queued),
-        Err(e @ (ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_))) => {
-            unreachable!("a plain write neither changes members nor has preconditions: {e}")
-        }
+        self.line().refuse(|proposal| proposal.forwarded, &LogCallError::NotLeader { me, leader });
     }
 }

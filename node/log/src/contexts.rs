@@ -1,6 +1,7 @@
 //! The parts of a running log node, and which of them each task and call gets.
 
 use super::append::Appends;
+use super::append::backlog::Backlog;
 use super::append::queue::Queue;
 use super::backups::KnownBackups;
 use super::contact::Contact;
@@ -23,6 +24,7 @@ use crate::consensus::leadership::Leadership;
 use crate::consensus::lease::{Lease, Promises};
 use crate::consensus::network::Network;
 use crate::consensus::receive::Receive;
+use crate::consensus::stall::Stalls;
 use crate::consensus::succession::Succession;
 use crate::consensus::transfer::Transfers;
 use crate::consensus::tuning::{TimerWarnings, Tuning};
@@ -30,6 +32,7 @@ use crate::membership::change::Changes;
 use crate::membership::rejoin::Rejoin;
 use crate::types::WatchSender;
 use beam_disk::Disk;
+use beam_remote::log::pipeline::Class;
 use beam_wire::env::Task;
 use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
@@ -50,6 +53,7 @@ pub(super) struct Log {
     pub lease: Arc<Lease>,
     pub full_disks: Arc<FullDisks>,
     pub queue: Arc<Queue>,
+    pub backlog: Arc<Backlog>,
     /// Whether this node is in contact with the majority.
     pub in_contact: WatchSender<bool>,
     pub timer_warnings: Arc<TimerWarnings>,
@@ -94,6 +98,7 @@ impl Log {
     pub fn leader_placement(&self) -> LeaderPlacement {
         LeaderPlacement {
             group: self.group.clone(),
+            network: self.network.clone(),
             store: self.readiness.store.clone(),
             leadership: self.leadership.clone(),
             transfers: self.transfers.clone(),
@@ -172,6 +177,7 @@ impl Log {
             timer_warnings: self.timer_warnings.clone(),
             clocks: self.clocks.clone(),
             outage: self.outage.clone(),
+            leadership: self.leadership.clone(),
         }
     }
 
@@ -186,8 +192,21 @@ impl Log {
         }
     }
 
-    pub fn appends(&self) -> Appends {
+    pub fn stalls(&self) -> Stalls {
+        Stalls {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            store: self.readiness.store.clone(),
+            leadership: self.leadership.clone(),
+            commits: self.commits.clone(),
+            backlog: self.backlog.clone(),
+        }
+    }
+
+    pub fn appends(&self, class: Class) -> Appends {
         Appends {
+            class,
+            backlog: self.backlog.clone(),
             backups: self.backups.clone(),
             group: self.group.clone(),
             network: self.network.clone(),

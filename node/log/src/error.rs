@@ -16,6 +16,11 @@ pub enum LogCallError {
     /// `elsewhere`: this node does not lead, so another one may reach the quorum.
     #[error("append timed out: {quorum}; the entry may still commit")]
     NoQuorum { quorum: String, elsewhere: bool },
+    #[error(
+        "append timed out: the leader {leader} has a quorum, but commits slowly; the entry may still commit. `beam status` names \
+         slow links and disks"
+    )]
+    Slow { leader: Name },
     #[error("append timed out: {me} cannot reach the leader {leader}; the entry may still commit")]
     LeaderUnreachable { me: Name, leader: Name },
     #[error("the log is not initialized: {blocker}")]
@@ -40,7 +45,9 @@ impl From<LogCallError> for CallError {
             LogCallError::NotLeader { leader: Some(leader), .. } => (Code::NotLeader, Retry::At(leader.clone())),
             LogCallError::NotLeader { leader: None, .. } => (Code::NotLeader, Retry::Later { after_ms: 50 }),
             LogCallError::NoQuorum { elsewhere: true, .. } => (Code::NoQuorum, Retry::Elsewhere),
-            LogCallError::NoQuorum { elsewhere: false, .. } => (Code::NoQuorum, Retry::Later { after_ms: 500 }),
+            LogCallError::NoQuorum { elsewhere: false, .. } | LogCallError::Slow { .. } => {
+                (Code::NoQuorum, Retry::Later { after_ms: 500 })
+            }
             LogCallError::LeaderUnreachable { .. } => (Code::Unavailable, Retry::Elsewhere),
             LogCallError::NotInitialized { .. } => (Code::Unavailable, Retry::Later { after_ms: 500 }),
             LogCallError::DiskFull { .. } | LogCallError::RefusedByLeader { .. } => {

@@ -14,6 +14,7 @@
 //!   ([`envelope`](consensus::envelope));
 //! - a node that has lost its disk does not vote ([`bootstrap`](consensus::bootstrap));
 //! - a disk that fails, hangs or is damaged takes this role out of service, and not its process ([`outage`]);
+//! - a leader whose entries reach no majority is replaced if another voter has better links ([`stall`](consensus::stall));
 //! - a node whose disk has gone back in time stops voting as soon as another node shows that ([`witness`](membership::witness));
 //! - a full disk loses nothing: proposals are refused, replication waits ([`free_space`](storage::free_space),
 //!   [`full_disks`](consensus::full_disks)).
@@ -68,6 +69,8 @@ use beam_disk::Disk;
 use beam_wire::env::Env;
 use beam_wire::error::CallError;
 use beam_wire::message::log::{LogInfoReply, LogStatusReply};
+use beam_wire::message::metrics::Histogram;
+use beam_wire::message::space::Room;
 use beam_wire::quic::directory::Directory;
 use beam_wire::quic::{Incoming, Peers};
 use bytes::Bytes;
@@ -96,8 +99,16 @@ impl LogRole {
             let role = env.child("log");
             let starting = start::start(role.clone(), options, peers, directory, disk, first_entry);
             // openraft takes the environment of the task in which it spawns others.
-            let log = role.scope(starting).await.inspect_err(|_| role.tasks().kill())?;
-            env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
+            let log = match role.scope(starting).await {
+                Ok(log) => log,
+                Err(error) => {
+                    role.tasks().kill();
+                    role.tasks().join().await;
+                    return Err(error);
+                }
+            };
+            let supervising = outage::supervise(role, log.readiness.store.clone(), log.outage.clone());
+            env.tasks().own("log", supervising).detach();
             Ok(Arc::new(Self { log: Arc::new(log) }))
         })
     }
@@ -131,6 +142,25 @@ impl LogRole {
     /// The same, with its disk, its timers and its problems.
     pub async fn status(&self) -> LogStatusReply {
         self.log.group.env.scope(self.log.status().get()).await
+    }
+
+    /// The free space on its disk, if the system reports it.
+    pub fn room(&self) -> Option<Room> {
+        let space = Some(self.log.readiness.store.space()).filter(|space| space.total_bytes > 0)?;
+        Some(storage::free_space::room(space, self.log.group.options.store.reserve_bytes))
+    }
+
+    /// How long its writes have taken to become durable.
+    pub fn write_times(&self) -> Histogram {
+        self.log.readiness.store.write_times()
+    }
+
+    /// Waits until an error of its disk has taken the role out of service, and its tasks have ended. Returns its answer to all calls.
+    /// Once the role is dropped, a new one may open the log. It never returns for damaged files, which that would not cure.
+    pub async fn failed(&self) -> CallError {
+        let refusal = self.log.outage.passing_failure().await;
+        self.log.group.env.tasks().join().await;
+        refusal
     }
 
     /// Waits until the node must restart, and returns the reason.

@@ -1,6 +1,7 @@
 //! A log role that its disk has taken out of service. The process goes on, with the node's other roles.
 //!
-//! - A disk that **fails**, or is found damaged, ends all tasks of the role: what it has kept is unknown until the next start.
+//! - A disk that **fails**, or is found damaged, ends all tasks of the role: what it has kept is unknown until the log is
+//!   opened again. The node does that by itself, unless the files are damaged.
 //! - A disk that **hangs** stops openraft as soon as that has to save a vote. The role returns when the write ends
 //!   ([`hung_disk`](super::consensus::hung_disk)).
 //!
@@ -45,6 +46,19 @@ impl Outage {
         }
     }
 
+    /// Waits until the disk has failed in a way that may pass.
+    pub async fn passing_failure(&self) -> CallError {
+        let mut causes = self.cause.subscribe();
+        loop {
+            if let Some(Cause::Failed(error)) = &*causes.borrow_and_update()
+                && !error.message.contains(DAMAGED_LOG)
+            {
+                return error.clone();
+            }
+            causes.changed().await.expect("the sender is in `self`");
+        }
+    }
+
     /// Begins or ends an outage for a disk that hangs.
     pub fn set_hangs(&self, hangs: bool) {
         self.cause.send_if_modified(|cause| {
@@ -85,14 +99,16 @@ pub(super) async fn supervise(role: Env, store: LogStore, outage: Arc<Outage>) -
         true
     });
     role.tasks().kill();
+    // The files must close before the log is opened again.
+    drop((role, store, outage));
     std::future::pending().await
 }
 
 /// The answer of a log role whose disk has failed.
 pub(super) fn out_of_service(why: impl Display) -> CallError {
     let why = why.to_string();
-    // A restart cures no damage, whose error has its own remedy.
-    let remedy = if why.contains(DAMAGED_LOG) { "" } else { ". Restart the node when its disk works" };
+    // Opening the log again cures no damage, whose error has its own remedy.
+    let remedy = if why.contains(DAMAGED_LOG) { "" } else { ". It returns by itself when its disk works" };
     let message = format!(
         "the log role is out of service: {why}. This node neither votes nor serves the log; its other roles go on{remedy}"
     );

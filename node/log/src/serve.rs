@@ -4,6 +4,7 @@ use super::contexts::Log;
 use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
 use crate::recovery::recover;
+use beam_remote::log::pipeline::Class;
 use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
@@ -14,7 +15,10 @@ use openraft::async_runtime::WatchSender;
 /// Large futures are boxed: otherwise each heartbeat would allocate and copy as much as the largest of them.
 pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
     match call.kind {
-        Kind::LogAppendMarked => Box::pin(append::append(&log.appends(), call.open()?)).await,
+        Kind::LogAppendMarked => {
+            let appends = log.appends(Class::of(call.peer.lane));
+            Box::pin(append::append(&appends, call.open()?)).await
+        }
         Kind::LogFollow => {
             let reading = Box::pin(async { read::follow(&log.places(), call.open()?).await });
             tokio::select! { biased;

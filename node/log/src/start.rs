@@ -1,6 +1,6 @@
 //! The start of a log node: it opens the store, starts openraft, and starts the tasks around it, each with what it needs.
 
-use super::append::{self, queue::Queue};
+use super::append::{self, backlog::Backlog, queue::Queue};
 use super::backups::{KnownBackups, fence};
 use super::contexts::Log;
 use super::identity::{self, Identity};
@@ -39,6 +39,7 @@ use crate::storage::rejoin_marker::RejoinMarker;
 use crate::storage::store::LogStore;
 use crate::types::{LogId, LogNode, LogTypes, Watch};
 use beam_disk::Disk;
+use beam_remote::log::pipeline::Class;
 use beam_wire::env::Env;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
@@ -158,6 +159,7 @@ pub(super) async fn start(
         commits: Arc::new(Commits::new(group.clone(), store.clone())),
         full_disks: Arc::new(FullDisks::new(group.clone(), store)),
         queue,
+        backlog: Arc::new(Backlog::new(&env)),
         in_contact: LogTypes::watch_channel(false).0,
         timer_warnings: Arc::default(),
         clocks: Arc::default(),
@@ -201,7 +203,8 @@ fn start_tasks(
     // The role ends with any of these: see `outage`.
     tasks.own("log.raft", group().supervise()).detach();
     tasks.own("log.bootstrap", log.bootstrapper().run(first_entry, truncated.clone())).detach();
-    tasks.own("log.append", append::run(log.appends())).detach();
+    tasks.own("log.append", append::run(log.appends(Class::Small))).detach();
+    tasks.own("log.append.bulk", append::run(log.appends(Class::Bulk))).detach();
     tasks.own("log.truncate", log.truncation().run(truncated)).detach();
 
     tasks.serve("log.commits", commits::follow(log.commits.clone())).detach();
@@ -233,6 +236,7 @@ fn start_tasks(
 
     log.leader_tasks.lock().expect("no holder panics").extend([
         tasks.serve("log.step_down", step_down::run(group(), leadership())),
+        tasks.serve("log.stalls", log.stalls().run()),
         tasks.serve("log.leader_placement", log.leader_placement().run()),
         tasks.serve("log.finish_change", change::finish(log.changes())),
     ]);

@@ -7,6 +7,7 @@ use super::time::{ClockSkew, Clocks};
 use crate::consensus::bootstrap::Blocker;
 use crate::consensus::group::Group;
 use crate::consensus::hung_disk;
+use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
 use crate::consensus::round_trips;
 use crate::consensus::timers::TimerWarning;
@@ -27,6 +28,7 @@ pub(super) struct Status {
     pub timer_warnings: Arc<TimerWarnings>,
     pub clocks: Arc<Clocks>,
     pub outage: Arc<Outage>,
+    pub leadership: Arc<Leadership>,
 }
 
 /// What is wrong with a log node, as it knows itself.
@@ -38,6 +40,7 @@ enum Warning {
     Timer(TimerWarning),
     Clock(ClockSkew),
     Disk(String),
+    Links(String),
 }
 
 impl fmt::Display for Warning {
@@ -50,7 +53,7 @@ impl fmt::Display for Warning {
             }
             Self::Timer(warning) => warning.fmt(f),
             Self::Clock(skew) => skew.fmt(f),
-            Self::Disk(warning) => warning.fmt(f),
+            Self::Disk(warning) | Self::Links(warning) => warning.fmt(f),
         }
     }
 }
@@ -87,6 +90,7 @@ impl Status {
         let disk = self.outage.failure().or_else(|| hung_disk::warning(store)).or_else(|| store.scan_warning());
         disk.map(Warning::Disk)
             .into_iter()
+            .chain(self.leadership.fitness().warning().map(Warning::Links))
             .chain(blocker)
             .chain(older_disk)
             .chain(removed)

@@ -28,10 +28,13 @@ use beam_wire::message::log::{
     Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply, LogProve, LogProveReply,
     LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus, LogStatusReply, LogTail, Place,
 };
-use beam_wire::quic::Peers;
+use beam_wire::message::log::{LogAppend, LogAppendMarked, Proposals};
 use beam_wire::quic::directory::{Directory, NodeAddress};
+use beam_wire::quic::{CallOptions, Peers};
 use bytes::Bytes;
+use futures::StreamExt;
 use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
 use nodes::LogNodes;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -104,7 +107,39 @@ impl RemoteLog {
 
     /// Appends over one long-lived stream, for callers that append often.
     pub fn appender(&self) -> Appender {
-        Appender::new(self.clone())
+        Appender::new(self.clone(), pipeline::Class::Small)
+    }
+
+    /// As [`RemoteLog::appender`], for large entries. They follow the speed of the links, and other appends pass them.
+    pub fn bulk_appender(&self) -> Appender {
+        Appender::new(self.clone(), pipeline::Class::Bulk)
+    }
+
+    /// Succeeds if a log node would take an entry now: it is neither fenced nor a standby. Nothing is appended.
+    pub async fn check_takes_entries(&self, deadline: Instant) -> Result<(), CallError> {
+        let check = |node: NodeAddress| -> BoxFuture<'_, Result<(), CallError>> {
+            Box::pin(async move {
+                let open = LogAppendMarked { append: LogAppend { epoch: None, forwarded: false } };
+                let call = self.peer(&node).await?.call(&open, CallOptions { deadline: Some(deadline) }).await?;
+                let (mut items, mut replies) = call.split();
+                let sending = async {
+                    items.send(&Proposals { proposals: Vec::new() }).await?;
+                    items.finish().await
+                };
+                // If the node has refused the call, its reason is in the replies.
+                let sent = sending.await;
+                replies.next().await?;
+                sent
+            })
+        };
+        let mut checks: FuturesUnordered<_> = self.healthy().into_iter().map(check).collect();
+        let mut outcome = Err(no_log_node());
+        while outcome.as_ref().is_err_and(CallError::is_retryable)
+            && let Some(checked) = checks.next().await
+        {
+            outcome = checked;
+        }
+        outcome
     }
 
     /// The newest version: with everything that was acknowledged before if `linearizable`, else as one log node knows it.

@@ -4,7 +4,7 @@ use super::database::{DatabaseConnection, option_in_hints};
 use super::inference::authors_of_axioms;
 use super::iri::{GraphUse, IriOption, iri_of};
 use super::report::Report;
-use super::{Output, runtime};
+use super::{Output, runtime, size};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Client, Inference, Settings, Statement};
 use beam_wire::Position;
@@ -19,6 +19,7 @@ const ALLOW_WARNINGS: &str = "allow-shacl-warnings";
 const SPATIAL_RELATIONS: &str = "spatial-relations";
 /// The value of [`ONTOLOGY_GRAPHS`] while no graph is named.
 const ALL_GRAPHS: &str = "all";
+const QUOTA: &str = "quota";
 const PREFIX: &str = "prefix.";
 
 const KEYS: &str = "\
@@ -28,6 +29,7 @@ Keys:
   ontology-graphs       the graphs whose axioms count, with spaces between them, or all; all by default
   allow-shacl-warnings  true: results of sh:Warning and sh:Info refuse no write; false by default
   spatial-relations     true: patterns with geo:sfWithin and the like compare geometries; false by default
+  quota                 the size from which inserts are refused, such as 20GiB; none by default
   prefix.NAME           the namespace of NAME: on the command line, on the web page and in exports";
 
 #[derive(clap::Args)]
@@ -92,6 +94,7 @@ enum Key {
     OntologyGraphs,
     AllowWarnings,
     SpatialRelations,
+    Quota,
     Prefix(String),
 }
 
@@ -147,6 +150,7 @@ fn values(settings: Settings) -> Vec<(Key, Value)> {
         (Key::SpatialRelations, json!(settings.spatial_relations)),
     ]
     .into_iter()
+    .chain(settings.quota_bytes.map(|bytes| (Key::Quota, json!(size::text(bytes)))))
     .chain(prefixes)
     .collect()
 }
@@ -157,6 +161,8 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
         Key::UnionDefaultGraph => client.set_union_default_graph(is_on()?).await?,
         Key::AllowWarnings => client.set_allow_shacl_warnings(is_on()?).await?,
         Key::SpatialRelations => client.set_spatial_relations(is_on()?).await?,
+        Key::Quota if value == "none" => client.set_quota(None).await?,
+        Key::Quota => client.set_quota(Some(size::parse(value).map_err(anyhow::Error::msg)?)).await?,
         Key::OntologyGraphs => {
             let graphs = graphs_in(client, value).await.context(ONTOLOGY_GRAPHS)?;
             client.set_ontology_graphs(&Vec::from_iter(graphs.iter().map(String::as_str))).await?
@@ -203,7 +209,7 @@ async fn unset(client: &Client, key: &Key, report: Report) -> Result<()> {
         Key::UnionDefaultGraph | Key::AllowWarnings | Key::SpatialRelations => {
             return set(client, key, "false", report).await;
         }
-        Key::Inference => return set(client, key, "none", report).await,
+        Key::Inference | Key::Quota => return set(client, key, "none", report).await,
         Key::Prefix(name) => name,
     };
     let was_set = client.remove_prefix(name).await?;
@@ -223,9 +229,10 @@ fn key(text: &str) -> Result<Key, String> {
         None if text == ONTOLOGY_GRAPHS => Ok(Key::OntologyGraphs),
         None if text == ALLOW_WARNINGS => Ok(Key::AllowWarnings),
         None if text == SPATIAL_RELATIONS => Ok(Key::SpatialRelations),
+        None if text == QUOTA => Ok(Key::Quota),
         None => Err(format!(
-            "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS}, {SPATIAL_RELATIONS} \
-             and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
+            "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS}, {SPATIAL_RELATIONS}, \
+             {QUOTA} and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
         )),
     }
 }
@@ -238,6 +245,7 @@ impl fmt::Display for Key {
             Key::OntologyGraphs => f.write_str(ONTOLOGY_GRAPHS),
             Key::AllowWarnings => f.write_str(ALLOW_WARNINGS),
             Key::SpatialRelations => f.write_str(SPATIAL_RELATIONS),
+            Key::Quota => f.write_str(QUOTA),
             Key::Prefix(name) => write!(f, "{PREFIX}{name}"),
         }
     }

@@ -129,6 +129,6 @@ fn remains(erasure: &Erasure) -> Vec<&'static str> {
     ];
     let pins =
         "views of several partitions, if it is the name of a predicate or a graph, or an IRI that a view has copied";
-    let parts = "the parts of large transactions that are neither committed nor expired";
+    let parts = "the parts of large transactions that are not committed: an abandoned one is released within five minutes, so erase again then";
     always.into_iter().chain(erasure.has_pins.then_some(pins)).chain(erasure.has_parts.then_some(parts)).collect()
 }

@@ -196,6 +196,7 @@ pub fn run(args: Args) -> Result<()> {
         let mut signals = StopSignals::listen()?;
         let connection = &args.connection;
         let process = Env::real(Arc::new(Resolver::new(&[])?));
+        super::logging::never_block(&process)?;
         let state = connection.state.clone().unwrap_or_else(|| connection.certs());
         let mut options = args.gateway.options(&process, &state)?;
         let audit = args.gateway.audit.open(&process)?;
@@ -216,7 +217,7 @@ pub fn run(args: Args) -> Result<()> {
         let started = gateway::start(upstream, options).await;
         let server = started.map_err(|error| with_port_hint(error.into(), "Choose another port with --listen"))?;
         note(format_args!("Web page: {0}/   SPARQL endpoint: {0}/sparql", server.url()));
-        let _watchdog = service::watchdog(&env);
+        let _watchdog = service::watchdog(&env, Default::default());
         service::ready();
         signals.next().await;
         service::stopping();

@@ -3,6 +3,7 @@
 //! An error may quote data, a file or another server. So errors and warnings are printed here, which escapes what a
 //! terminal would take for a command.
 
+use beam_control::telemetry::stderr::{self, Stderr};
 use beam_rdf::readable::printable;
 use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
@@ -51,13 +52,36 @@ pub fn start(format: LogFormat) {
     let filter = filter.unwrap_or_else(|| FILTER.into());
     let events = tracing_subscriber::fmt()
         .with_env_filter(filter.add_directive("beam::process=info".parse().expect("a directive")))
-        .with_writer(std::io::stderr)
+        .with_writer(|| Stderr)
         // They would be written to stderr, too: a node must not end when its reader has left.
         .log_internal_errors(false);
     match FORMAT.get_or_init(|| format) {
         LogFormat::Text => events.with_ansi(std::io::stderr().is_terminal()).init(),
         LogFormat::Json => events.json().flatten_event(true).init(),
     }
+}
+
+/// For a process that serves: from now on, no event, note or panic waits for the reader of stderr.
+pub fn never_block(env: &beam_wire::env::Env) -> std::io::Result<()> {
+    stderr::queue_lines(env)?;
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        // The usual report would wait for stderr. A panic of the main thread ends the process anyway.
+        match std::thread::current().name() {
+            Some("main") => {
+                stderr::flush();
+                report(panic);
+            }
+            thread => {
+                let backtrace = std::backtrace::Backtrace::capture();
+                let is_captured = backtrace.status() == std::backtrace::BacktraceStatus::Captured;
+                let backtrace = if is_captured { backtrace.to_string() } else { String::new() };
+                let text = format!("thread '{}' {panic}\n{backtrace}", thread.unwrap_or("<unnamed>"));
+                drop(Stderr.write_all(text.as_bytes()));
+            }
+        }
+    }));
+    Ok(())
 }
 
 /// A filter in which each target below `beam_node` also selects the targets that it is an alias of. They come
@@ -93,7 +117,7 @@ pub fn note(line: impl std::fmt::Display) {
         Some(LogFormat::Json) => {
             tracing::info!(target: "beam::process", "{}", line.trim().trim_start_matches("beam: "))
         }
-        _ => drop(writeln!(std::io::stderr(), "{line}")),
+        _ => drop(Stderr.write_all(format!("{line}\n").as_bytes())),
     }
 }
 
@@ -102,6 +126,7 @@ pub fn fatal(why: &str) {
     let why = printable(why);
     match FORMAT.get() {
         Some(LogFormat::Json) => tracing::error!(target: "beam::process", "{why}"),
+        _ if stderr::is_queued() => note(format_args!("beam: {why}")),
         _ => eprintln!("beam: {why}"),
     }
 }

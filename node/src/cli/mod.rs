@@ -52,6 +52,7 @@ mod service;
 mod shapes;
 mod shell;
 mod signals;
+mod size;
 mod software;
 mod sparql;
 mod status;
@@ -233,7 +234,7 @@ pub fn run() -> ExitCode {
         Command::Completions(args) => completions::run(args),
         Command::Man(args) => man::run(args),
     };
-    match result {
+    let code = match result {
         Ok(()) => ExitCode::SUCCESS,
         // The reader of the output has left, as `head` does.
         Err(error) if is_broken_pipe(&error) => BROKEN_PIPE.into(),
@@ -241,7 +242,9 @@ pub fn run() -> ExitCode {
             logging::fatal(&causes(&error));
             exit_code(&error)
         }
-    }
+    };
+    beam_control::telemetry::stderr::flush();
+    code
 }
 
 /// Runs a server, and exports its traces if that is configured.

@@ -14,7 +14,7 @@ use anyhow::{Result, bail};
 use beam_control::telemetry::audit::AuditFile;
 use beam_quarantine::HUNG_AFTER;
 use beam_wire::Name;
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Watched};
 use beam_wire::topology::{LiveTopology, TopologyFile};
 use monitoring::Monitoring;
 use std::net::SocketAddr;
@@ -68,6 +68,7 @@ pub fn run(args: Args) -> Result<()> {
     Process::Node(&node.roles).serve(async {
         let resolver = resolver(&topology)?;
         let process = Env::real(resolver.clone());
+        super::logging::never_block(&process)?;
         let audit_file = args.audit.open(&process)?;
         let audit = audit_file.as_ref().map(AuditFile::audit);
         let monitoring = match args.metrics {
@@ -76,7 +77,8 @@ pub fn run(args: Args) -> Result<()> {
         };
         let backup = args.backup.prepare(&process, &topology, node, &args.data).await?;
         let mut signals = StopSignals::listen()?;
-        let _watchdog = service::watchdog(&process);
+        let needs_restart = Arc::new(Watched::default());
+        let _watchdog = service::watchdog(&process, needs_restart.clone());
         let live = LiveTopology::new(topology.clone());
         let file = TopologyFile { path: args.topology.clone(), topology: live.clone(), own: vec![args.name.clone()] };
         let _following = process.tasks().serve("topology.follow", file.follow(process.clone(), hangups()?));
@@ -96,7 +98,8 @@ pub fn run(args: Args) -> Result<()> {
                     format!("Does {} run already? Stop what uses the port, or change the node's address", args.name);
                 with_port_hint(error, hint)
             })?;
-            monitoring.iter().for_each(|monitoring| monitoring.attach(&node));
+            node.report_liveness(needs_restart.clone());
+            monitoring.iter().for_each(|monitoring| monitoring.attach(&node, needs_restart.clone()));
             note(format_args!("beam: node {} listens on {listen}", args.name));
             service::ready();
             tokio::select! { biased;

@@ -26,6 +26,7 @@ use beam_gateway::gateway::{GatewayError, GatewayOptions, Upstream};
 use beam_gateway::server::Server;
 use beam_rdf::read::Options;
 use beam_wire::env::Env;
+use beam_wire::env::Watched;
 use beam_wire::env::dns::Resolver;
 use beam_wire::topology::Topology;
 use beam_wire::{Name, Position, Role};
@@ -85,6 +86,7 @@ pub fn run(args: Args) -> Result<()> {
     Process::Node(&Role::ALL).serve(async {
         let mut signals = StopSignals::listen()?;
         let env = Env::real(Arc::new(Resolver::new(&[])?));
+        super::logging::never_block(&env)?;
         let mut options = args.gateway.options(&env, &args.topology.with_file_name(DATA))?;
         let audit = args.gateway.audit.open(&env)?;
         options.audit = audit.as_ref().map(AuditFile::audit);
@@ -102,7 +104,8 @@ pub fn run(args: Args) -> Result<()> {
         let files = args.files_to_consider(&state)?;
         args.check_port()?;
 
-        let _watchdog = service::watchdog(&env);
+        let needs_restart = options.needs_restart.clone();
+        let _watchdog = service::watchdog(&env, needs_restart.clone());
         let mut cluster = folder.start(backup, options.audit.clone()).await?;
         cluster.follow(&args.topology);
         let start = Start::connect(&args, &folder, &cluster, options).await?;
@@ -117,7 +120,7 @@ pub fn run(args: Args) -> Result<()> {
                 note("stopping (Ctrl-C again: at once)");
                 Ok(())
             }
-            Err(error) = keep_running(&mut cluster) => Err(error),
+            Err(error) = keep_running(&mut cluster, &needs_restart) => Err(error),
             Err(error) = start.run(state, files, open_at, &mut server) => Err(error),
         };
         service::stopping();
@@ -166,8 +169,9 @@ fn with_load_hint(error: anyhow::Error) -> anyhow::Error {
 }
 
 /// Returns only if the node has failed.
-async fn keep_running(cluster: &mut Local) -> Result<Infallible> {
+async fn keep_running(cluster: &mut Local, needs_restart: &Arc<Watched<Option<String>>>) -> Result<Infallible> {
     loop {
+        cluster.nodes().for_each(|node| node.report_liveness(needs_restart.clone()));
         let (name, ending) = cluster.ended().await;
         restart(cluster, &name, ending).await?;
     }

@@ -1,10 +1,11 @@
 //! A process as a service: what it tells systemd, and its limits. Without systemd, nothing is sent.
 
 use beam_wire::Name;
-use beam_wire::env::{Env, Task};
+use beam_wire::env::{Env, Task, Watched};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// Reports that the process serves.
 pub fn ready() {
@@ -16,13 +17,15 @@ pub fn stopping() {
     notify(NotifyState::Stopping);
 }
 
-/// Feeds the watchdog, if there is one. That ends when the threads that serve requests hang. Other nodes play no part in it: a restart
-/// does not bring them back.
-pub fn watchdog(env: &Env) -> Option<Task> {
+/// Feeds the watchdog, if there is one. That ends when the threads that serve requests hang, or the node has a reason why it
+/// `needs_restart`. Other nodes play no part in it: a restart does not bring them back.
+pub fn watchdog(env: &Env, needs_restart: Arc<Watched<Option<String>>>) -> Option<Task> {
     let (limit, clock) = (sd_notify::watchdog_enabled()?, env.clone());
     Some(env.tasks().serve("service.watchdog", async move {
         loop {
-            notify(NotifyState::Watchdog);
+            if needs_restart.read(Option::is_none) {
+                notify(NotifyState::Watchdog);
+            }
             clock.sleep(limit / 3).await;
         }
     }))

@@ -53,23 +53,34 @@ pub fn run(args: Args) -> Result<()> {
     let (status, load, checks, quarantined, past, backups, topology, of_nodes, counts) =
         runtime()?.block_on(async {
             let (client, topology) = args.connection.open().await?;
-            let (status, load, checks, quarantined, past, backups, configs) = tokio::join!(
+            let (status, load, checks, quarantined, past, backups, configs, vitals) = tokio::join!(
                 client.status(),
                 load(&client),
                 checks(&client),
                 quarantined(&client),
                 client.past(),
                 client.backup_details(),
-                client.config_reports()
+                client.config_reports(),
+                client.vitals()
             );
             // The findings say why it is unknown.
             let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
             let (status, checks) = (status?, checks?);
             let direct = node_reports(&args.connection, checks.is_none()).await?;
             let counts = if client.grant().sees_cluster() { Counts::Shown } else { Counts::Hidden };
-            anyhow::Ok((status, load?, checks, quarantined?, past, backups, topology, (direct, configs?), counts))
+            anyhow::Ok((
+                status,
+                load?,
+                checks,
+                quarantined?,
+                past,
+                backups,
+                topology,
+                (direct, configs?, vitals?),
+                counts,
+            ))
         })?;
-    let (NodeReports { log, expiring, versions }, configs) = of_nodes;
+    let (NodeReports { log, expiring, versions }, configs, vitals) = of_nodes;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
     let reports = Reports {
         status: &status,
@@ -78,6 +89,7 @@ pub fn run(args: Args) -> Result<()> {
         log: &log,
         expiring: &expiring,
         configs: &configs,
+        vitals: &vitals,
         quarantined: &quarantined,
         past,
         backups: backups.as_deref().map_err(|error| error as _),

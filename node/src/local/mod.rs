@@ -277,6 +277,11 @@ impl Local {
         self.start_nodes(vec![name.clone()]).await
     }
 
+    /// The nodes that run.
+    pub fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.running.values()
+    }
+
     /// Stops every node gracefully.
     pub async fn stop(self) {
         join_all(self.running.into_values().map(Node::stop)).await;

@@ -7,12 +7,14 @@
 //! Nothing in a node waits for readiness. Log nodes form their first log, and views copy their data, while they are not ready.
 
 use super::roles::{Roles, Running};
+use beam_control::telemetry::vitals::UNSAVED_MAX;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
 use beam_wire::topology::LiveTopology;
 use beam_wire::{Epoch, LogIndex, Name, Role, Version};
+use futures::future::OptionFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,6 +54,9 @@ pub enum NotReady {
     /// Its view copies data, is damaged, or cannot apply the log.
     #[error("the view is not serving: see `beam status`")]
     NotServing,
+    /// Its view answers from memory, and a restart would lose what it has applied.
+    #[error("the disk of the view hangs: see `beam status`")]
+    Unsaved,
     /// A role lacks entries of the log.
     #[error("the {role} is catching up: it is at entry {at} of {goal}")]
     Behind {
@@ -122,6 +127,7 @@ impl Monitor {
             check_log(&log.status().await.info, topology.is_in_read_region(&self.node), goal)?;
         }
         match view {
+            Some(view) if view.vitals().saving_for(self.env.now()) >= UNSAVED_MAX => Err(NotReady::Unsaved),
             Some(view) if !view.is_free() => check_views(&view.reply(false).await, goal),
             _ => Ok(()),
         }
@@ -138,6 +144,19 @@ impl Monitor {
 
     fn set(&self, new: Result<(), NotReady>) {
         self.state.update(|state| *state = new);
+    }
+}
+
+/// Keeps up to date why the node must be restarted. Never returns.
+pub(super) async fn watch_liveness(env: Env, roles: Arc<Roles>, needs_restart: Arc<Watched<Option<String>>>) {
+    loop {
+        let view = roles.running().view.clone();
+        let why = OptionFuture::from(view.as_ref().map(|view| view.needs_restart())).await.flatten();
+        if let Some(why) = why.as_ref().filter(|_| needs_restart.read(Option::is_none)) {
+            tracing::error!("this node fails its liveness check, so that it is restarted: {why}");
+        }
+        needs_restart.update(|known| *known = why);
+        env.sleep(LOOK_EVERY * 4).await;
     }
 }
 

@@ -19,13 +19,15 @@ use beam_wire::message::hello::Hello;
 use beam_wire::message::kind::{Server, about};
 use beam_wire::message::metrics::{NodeMetrics, NodeMetricsReply};
 use beam_wire::message::node::{NodeKinds, NodeKindsReply};
+use beam_wire::message::space::{NodeSpace, NodeSpaceReply};
 use beam_wire::message::support::Support;
+use beam_wire::message::vitals::{NodeVitals, Vitals};
 use beam_wire::quic::{Incoming, PeerInfo, Peers, Service};
 use beam_wire::topology::{self, Topology};
 use beam_wire::{CallError, Code, Name};
 use futures::future::{BoxFuture, FutureExt, OptionFuture};
 use std::collections::BTreeMap;
-use std::sync::{Arc, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 /// How long a stopping view may take to save its state.
@@ -42,6 +44,7 @@ pub struct Roles {
     trust: Arc<Trust>,
     pub guard: Guard,
     running: RwLock<Running>,
+    vitals: Mutex<Vitals>,
 }
 
 /// Roles hold the node's peers, which hold the roles as their service: [`Roles::clear`] breaks this reference cycle.
@@ -50,8 +53,10 @@ pub struct Running {
     pub peers: Option<Peers>,
     pub config: Option<Arc<ConfigChecks>>,
     pub log: Option<Arc<LogRole>>,
-    /// The answer to all calls of a log role that its disk has kept from starting.
+    /// The answer to all calls of a log role that its disk keeps from running.
     pub log_outage: Option<CallError>,
+    /// How often the log was opened again after that.
+    pub log_reopenings: u64,
     /// It takes the place of the log role in a standby.
     pub standby: Option<Arc<StandbyLog>>,
     /// The step of a restore that is under way. Its role has not started yet.
@@ -91,7 +96,9 @@ impl Roles {
             boot: env.random_u64(),
         };
         let calls = Calls::new(env, node.name.clone(), node.datacenter.clone());
+        let (name, datacenter) = (node.name.clone(), node.datacenter.clone());
         Roles {
+            vitals: Mutex::new(Vitals { node: name, datacenter, counters: Default::default(), ailments: Vec::new() }),
             env: env.clone(),
             started: env.unix_time(),
             calls,
@@ -109,6 +116,28 @@ impl Roles {
 
     pub fn start(&self, with: impl FnOnce(&mut Running)) {
         with(&mut self.running.write().expect("nothing panics while it holds this"))
+    }
+
+    /// The vitals of the last sample.
+    pub fn vitals(&self) -> Vitals {
+        self.own_vitals().clone()
+    }
+
+    pub fn own_vitals(&self) -> MutexGuard<'_, Vitals> {
+        self.vitals.lock().expect("nothing panics while it holds this")
+    }
+
+    /// The room on the disks of its roles.
+    pub fn space(&self, request: NodeSpace) -> impl Future<Output = NodeSpaceReply> + use<> {
+        let (log, view) = {
+            let running = self.running();
+            (running.log.as_ref().and_then(|log| log.room()), running.view.clone())
+        };
+        async move {
+            let of_views = OptionFuture::from(view.as_ref().map(|view| view.space(request.database)));
+            let (views, instances) = of_views.await.unwrap_or_default();
+            NodeSpaceReply { log, views, instances }
+        }
     }
 
     /// How far the node is with a restore, if one is under way.
@@ -252,6 +281,17 @@ impl Roles {
                 })
             }
             Kind::NodeKinds => async move { call.open::<NodeKinds>()?.reply(&NodeKindsReply::own()).await }.boxed(),
+            Kind::NodeSpace => {
+                let opened = call.open::<NodeSpace>().map(|call| (self.space(call.request.clone()), call));
+                Box::pin(async move {
+                    let (space, mut call) = opened?;
+                    call.reply(&space.await).await
+                })
+            }
+            Kind::NodeVitals => {
+                let vitals = self.vitals();
+                async move { call.open::<NodeVitals>()?.reply(&vitals).await }.boxed()
+            }
             Kind::NodeMetrics => {
                 let metrics = self.metrics();
                 async move { call.open::<NodeMetrics>()?.reply(&metrics.await?).await }.boxed()

@@ -1,5 +1,6 @@
 //! Starts the roles of a node, each with its settings from the topology.
 
+use super::log_role::LogStart;
 use super::roles::Roles;
 use super::{log_options, memory, spare};
 use anyhow::{Result, ensure};
@@ -8,11 +9,11 @@ use beam_control::repartition::Nodes;
 use beam_control::truncation::TruncateOptions;
 use beam_control::upgrade;
 use beam_disk::Disk;
-use beam_engine::ScratchSpace;
+use beam_engine::{Pool, ScratchSpace};
+use beam_log::LogOptions;
 use beam_log::consensus::options::Admission;
 use beam_log::recovery::restore::Stage;
 use beam_log::storage::options::StoreOptions as LogStoreOptions;
-use beam_log::{LogOptions, LogRole};
 use beam_quarantine::Guard;
 use beam_remote::log::RemoteLog;
 use beam_view::storage::StoreOptions;
@@ -46,6 +47,8 @@ pub(super) struct Start {
     pub scratch_directory: PathBuf,
     pub view_directory: PathBuf,
     pub view_store: StoreOptions,
+    /// The memory of the queries of all its roles.
+    pub pool: Pool,
 }
 
 impl Start {
@@ -71,26 +74,19 @@ impl Start {
         options.topology = Some(self.live.clone());
         let format = self.format;
         options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
-        let genesis = genesis(topology, format);
-        match LogRole::start(env, options, self.peers.clone(), self.directory.clone(), disk, genesis).await {
-            Ok(role) => {
-                roles.start(|running| running.log = Some(role.clone()));
-                let restart = self.restart.clone();
-                let waiting = async move {
-                    let why = role.restart().await;
-                    restart.update(|restart| *restart = Some(why));
-                };
-                env.tasks().serve("node.restart", waiting).detach();
-            }
-            Err(error) => {
-                // The repair of damaged files needs the node stopped, so it starts only if it is of use without them.
-                let is_of_use = node.roles.len() > 1 && topology.nodes_with(Role::Log).count() > 1;
-                let refusal = error.outage(is_of_use).ok_or(error)?;
-                tracing::error!("{}", refusal.message);
-                roles.start(|running| running.log_outage = Some(refusal));
-            }
-        }
-        Ok(())
+        let start = LogStart {
+            env: env.clone(),
+            options,
+            peers: self.peers.clone(),
+            directory: self.directory.clone(),
+            disk,
+            genesis: genesis(topology, format),
+            roles: roles.clone(),
+            restart: self.restart.clone(),
+        };
+        // The repair of damaged files needs the node stopped, so it starts only if it is of use without them.
+        let is_of_use = node.roles.len() > 1 && topology.nodes_with(Role::Log).count() > 1;
+        Ok(start.start(is_of_use).await?)
     }
 
     /// Starts the view role, if the node has it.
@@ -125,6 +121,7 @@ impl Start {
             let (guard, peers, directory) = (self.guard.clone(), self.peers.clone(), self.directory.clone());
             let mut options = ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
             options.term_cache_bytes = memory::term_cache_bytes(self.view_store.cache_bytes);
+            options.limits.pool = self.pool.clone();
             let budget = self.view_store.budget.clone();
             options.limits.scratch = Some(ScratchSpace { directory: self.scratch_directory.as_path().into(), budget });
             let api = ApiRole::start(&self.env, options, names, guard, peers, directory, self.log.clone());
@@ -134,7 +131,7 @@ impl Start {
 
     pub fn view_options(&self) -> ViewOptions {
         let options = view_options(&self.topology, &self.node, self.view_directory.clone(), self.view_store.clone());
-        ViewOptions { format: self.format, guard: self.guard.clone(), ..options }
+        ViewOptions { format: self.format, guard: self.guard.clone(), pool: self.pool.clone(), ..options }
     }
 }
 

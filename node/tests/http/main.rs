@@ -25,6 +25,7 @@ mod rdf4j;
 mod settings;
 mod shapes;
 mod shares;
+mod space;
 mod store;
 mod telemetry;
 mod w3c;

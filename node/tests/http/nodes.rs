@@ -1,11 +1,13 @@
 //! The health checks of nodes that run as processes, and find each other by a host name.
 
 use crate::cluster::{BEAM, Expect, Home, Server, becomes};
+use beam_control::telemetry::traces::plain_http;
 use beam_node::local::ports::free_address;
-use beam_testbed::TopologyBuilder;
+use beam_testbed::{Process, TopologyBuilder};
 use beam_wire::Role;
 use beam_wire::topology::Address;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 #[test]
 fn a_node_is_live_without_a_quorum_and_ready_once_it_has_caught_up() {
@@ -60,4 +62,34 @@ fn home_with_host_names() -> Home {
         home.run(command).unwrap();
     }
     home
+}
+
+#[test]
+fn a_gateway_whose_stderr_is_not_read_goes_on_serving() {
+    let home = Home::small();
+    let _cluster = home.dev();
+    let address = free_address().unwrap();
+    let (_never_read, stderr) = std::io::pipe().unwrap();
+    let mut command = home.command(&format!("http --listen {address}"));
+    let _gateway = Process::spawn_into(command.env("BEAM_LOG", "beam_gateway=debug"), stderr).unwrap();
+
+    // Each request logs a line, and a pipe holds 64 KiB.
+    let client = plain_http().no_proxy().timeout(Duration::from_secs(20)).build().unwrap();
+    let ask = || client.get(format!("http://{address}/sparql?query=ASK%7B%7D")).send();
+    becomes(true, || ask().is_ok_and(|response| response.status() == 200));
+    (0..1500).for_each(|_| assert_eq!(ask().unwrap().status(), 200));
+}
+
+#[test]
+fn a_node_is_not_live_once_a_restart_would_cure_it() {
+    let home = home_with_host_names();
+    let list_of_views = home.path("data/view/holdings.json");
+    std::fs::create_dir_all(&list_of_views).unwrap();
+    let node = Server::start(&mut home.command("node --name view-va --data data --metrics 127.0.0.1:0"));
+    becomes(true, || node.process.output().contains("runs without its views"));
+    node.get("/health/live").expect(200);
+
+    std::fs::remove_dir(list_of_views).unwrap();
+    becomes(503, || node.get("/health/live").reply().status);
+    node.get("/health/live").refused(503, "must be restarted");
 }

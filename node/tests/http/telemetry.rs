@@ -42,6 +42,7 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     control("or/stop").expect(204);
     becomes([503, 200], || ["/health", "/health?at=recent"].map(|path| beam.get(path).reply().status));
     control("ie/stop").expect(204);
+    beam.get("/health/write").refused(503, "takes no writes");
     beam.get("/health/live").expect(200);
     assert_eq!(beam.get("/api/activity").expect(200).json()["stopped"], serde_json::json!(["ie", "or", "va"]));
     for path in ["va/start", "or/start", "ie/start"] {

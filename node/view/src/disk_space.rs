@@ -1,9 +1,12 @@
 //! Limits on free disk space. When space gets low, views stop copying, to leave the rest for views that serve. When it
 //! is nearly gone, serving views stop applying entries, too, but still answer. Both resume by themselves once there is
 //! space again.
+//!
+//! Api nodes refuse inserts long before that ([`room_for_inserts`]), so that views can still apply the deletes and drops which free space.
 
 use crate::storage::Disks;
 use beam_disk::DiskSpace;
+use beam_wire::message::space::Room;
 use std::path::Path;
 
 /// Space that must stay free.
@@ -34,6 +37,17 @@ impl Reserve {
     pub fn is_left_at(self, disks: &dyn Disks, directory: &Path) -> bool {
         disks.space(directory).is_none_or(|space| self.is_left(space.free_bytes, space.total_bytes))
     }
+}
+
+/// A merge makes no segment that is larger than this fraction of the disk, because freeing any of its space means writing it again.
+pub const SEGMENT_ONE_IN: u64 = 8;
+
+/// The room for inserts on a disk. They leave enough to write the largest segment again, and to commit the parts that are stored.
+pub fn room_for_inserts(space: DiskSpace, largest_segment_bytes: u64, uncommitted_bytes: u64) -> Room {
+    // A single batch, a replica with a larger disk or an earlier release may have written a larger segment.
+    let rewriting_bytes = largest_segment_bytes.min(space.total_bytes / SEGMENT_ONE_IN * 2);
+    let reserve_bytes = Reserve::Copying.of(space.total_bytes) + rewriting_bytes + uncommitted_bytes;
+    Room { free_bytes: space.free_bytes, reserve_bytes }
 }
 
 /// The free bytes of a directory's disk above all reserves.

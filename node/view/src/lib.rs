@@ -50,6 +50,7 @@ mod status;
 pub mod stopped;
 pub mod storage;
 pub mod verdicts;
+pub mod vitals;
 
 pub use apply::History;
 pub use error::ViewError;

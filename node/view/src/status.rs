@@ -3,6 +3,7 @@
 use super::apply::Applied;
 use super::error::ViewError;
 use super::refusal::Refusal;
+use crate::vitals::ViewVitals;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::message::log::Place;
@@ -28,6 +29,7 @@ pub struct SharedStatus {
     state: Watched<State>,
     /// The highest index that a call has waited for. It is no part of the state, whose changes wake all calls.
     awaited: AtomicU64,
+    vitals: std::sync::Mutex<ViewVitals>,
 }
 
 struct State {
@@ -86,7 +88,7 @@ impl SharedStatus {
             failure: None,
             damage: None,
         };
-        SharedStatus { serves, state: Watched::new(state), awaited: AtomicU64::new(0) }
+        SharedStatus { serves, state: Watched::new(state), awaited: AtomicU64::new(0), vitals: Default::default() }
     }
 
     /// Sets what is applied.
@@ -108,6 +110,11 @@ impl SharedStatus {
             (state.applied, state.durable, state.committed) = Default::default();
             (state.copied, state.failure, state.log_epoch) = (None, None, None);
         });
+    }
+
+    /// What the view has observed of its disk.
+    pub fn vitals(&self) -> std::sync::MutexGuard<'_, ViewVitals> {
+        self.vitals.lock().expect("no holder panics")
     }
 
     /// Sets the last entry that is synced to disk.

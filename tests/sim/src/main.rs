@@ -14,6 +14,7 @@ mod batch;
 mod chance;
 mod check;
 mod counters;
+mod drills;
 mod faults;
 mod operator;
 mod recorder;

@@ -129,5 +129,9 @@ async fn play(site: &Rc<Site>, healed_in: &mut Duration) {
 }
 
 async fn happen(site: &Rc<Site>, event: &Event) {
-    if event.kind.is_fault() { faults::inject(site, event).await } else { operations::carry_out(site, event).await }
+    match event.kind {
+        kind if kind.is_fault() => faults::inject(site, event).await,
+        kind if kind.is_drill() => crate::drills::run(site, event).await,
+        _ => operations::carry_out(site, event).await,
+    }
 }

@@ -85,7 +85,7 @@ fn views_of(cluster: &mut SimCluster) -> Result<RemoteViews> {
     Ok(RemoteViews::start(&cluster.env(), peers, directory, name("va")))
 }
 
-async fn erase_in(cluster: &mut SimCluster) -> Result<Result<Erasure, CallError>> {
+pub async fn erase_in(cluster: &mut SimCluster) -> Result<Result<Erasure, CallError>> {
     let (env, log, views) = (cluster.env(), cluster.log(&name("va"))?, views_of(cluster)?);
     Ok(erase(&env, &log, &views, env.now() + PATIENCE).await)
 }

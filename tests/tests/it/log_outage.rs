@@ -1,9 +1,10 @@
-//! A failing log disk takes the log role out of service, and nothing else.
+//! A failing log disk takes the log role out of service, and nothing else. The role returns by itself when the disk works again.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;
 use beam_disk::sim::Loss;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_testbed::name;
+use beam_tests::{SimCluster, seconds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::topology::Topology;
 use beam_wire::{Name, Role};
@@ -55,12 +56,45 @@ async fn outlive(world: SimWorld) -> Result<()> {
     ensure!(says_why(&refused.message), "{refused}");
 
     disk.fail_syncs(false);
-    cluster.kill_node(&node, Loss::Nothing).await;
-    cluster.start_node(&node).await?;
+    env.sleep(Duration::from_secs(15)).await;
     serves("repaired").await?;
     let newest = log.tail(true, env.now() + PATIENCE).await?.index;
     env.sleep(Duration::from_secs(3)).await;
     let status = log.status(&node, env.now() + PATIENCE).await?;
     ensure!(status.warnings.is_empty() && status.info.committed >= Some(newest), "{status:?}");
     Ok(())
+}
+
+#[test]
+fn writes_resume_by_themselves_after_the_files_of_most_voters_have_failed() {
+    with_large_stack(|| {
+        SimWorld::run(191, async |world| {
+            let mut cluster = SimCluster::start(world, 0.0, combine).await?;
+            let (env, va) = (cluster.env(), Name::new("va")?);
+            let client = cluster.clients(PATIENCE).await?.remove(&va).context("a client")?;
+            let insert = |value: u32| format!("INSERT DATA {{ <urn:a> <urn:p> {value} }}");
+            client.update(&insert(1)).await?;
+
+            let disks = ["log-va", "log-or"].map(|node| cluster.disk(&name(node)).expect("a log node has a disk"));
+            let fail = |fails| {
+                for disk in &disks {
+                    disk.fail_syncs(fails);
+                    disk.fail_opens(fails);
+                }
+            };
+            fail(true);
+            ensure!(client.within(seconds(4)).update(&insert(1)).await.is_err(), "a majority has synced");
+            env.sleep(seconds(90)).await;
+            fail(false);
+
+            client.within(seconds(20)).update(&insert(2)).await?;
+            let found = client.query_all("SELECT ?o { <urn:a> <urn:p> ?o }", Position::Latest).await?;
+            ensure!(found.rows.len() == 2, "{:?}", found.rows);
+            env.sleep(seconds(15)).await;
+            let reopened = client.vitals().await?.into_iter().filter(|vitals| vitals.counters.log_reopenings > 0);
+            let reopened = Vec::from_iter(reopened.map(|vitals| vitals.node.to_string()));
+            ensure!(reopened == ["log-or", "log-va"], "{reopened:?}");
+            Ok(())
+        })
+    });
 }

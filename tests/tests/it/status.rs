@@ -20,6 +20,7 @@ async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>>
         load: None,
         checks: None,
         log: &[],
+        vitals: &[],
         expiring: &[],
         configs: &[],
         quarantined: &[],

@@ -32,6 +32,8 @@ pub use sizes::{Size, Sizes};
 pub use sockets::{Sockets, UdpSockets};
 #[allow(deprecated, reason = "released programs use the old name")]
 pub use tasks::Ended;
+#[doc(hidden)]
+pub use tasks::off_network;
 pub use tasks::{Task, TaskExit, Tasks};
 pub use trace::TraceContext;
 pub use watched::Watched;

@@ -145,6 +145,8 @@ sizes! {
     LoadEntryBytes = 16 << 10, tiny 1 << 10;
     /// During a load, a view merges large layers only once it has so many, and so writes most rows only twice.
     LoadLayers = 24, tiny 7;
+    /// Entries of so many bytes are paced, and smaller ones pass them. One takes 13 ms on a link of 20 Mbit/s.
+    BulkEntryBytes = 32 << 10, tiny 768;
 }
 
 /// A value for each [`Size`], and which of them were reached. Clones share that.

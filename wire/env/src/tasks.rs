@@ -406,6 +406,13 @@ static LOW_PRIORITY: LazyLock<Runtime> = LazyLock::new(|| {
     threads.expect("the process can start a thread")
 });
 
+/// Makes a system call that may hang, such as a read of a file. If this thread serves the network, another one takes that over first.
+pub fn off_network<T>(call: impl FnOnce() -> T) -> T {
+    use tokio::runtime::{Handle, RuntimeFlavor};
+    let has_threads = Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+    if has_threads { tokio::task::block_in_place(call) } else { call() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -35,6 +35,17 @@ pub const SPATIAL_RELATIONS: &str = "urn:beam:spatial-relations";
 /// The predicate of the setting whose values are the predicates with a spatial index.
 pub const SPATIAL_INDEX: &str = "urn:beam:spatial-index";
 
+/// The predicate of the setting whose value is the most bytes that one replica of the database may take, as an integer.
+#[doc(hidden)]
+pub const QUOTA: &str = "urn:beam:quota";
+
+/// The quota that a value of [`QUOTA`] states.
+#[doc(hidden)]
+pub fn quota_of(value: &Term) -> Option<u64> {
+    let Term::Literal { lexical, .. } = value else { return None };
+    lexical.parse().ok()
+}
+
 /// Names the union of all named graphs, as in Apache Jena.
 pub const UNION_GRAPH: &str = "urn:x-arq:UnionGraph";
 

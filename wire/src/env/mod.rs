@@ -4,6 +4,8 @@ pub mod dns;
 
 #[allow(deprecated, reason = "released programs use the old name")]
 pub use beam_env::Ended;
+#[doc(hidden)]
+pub use beam_env::off_network;
 #[cfg(feature = "sim")]
 pub use beam_env::sim;
 pub use beam_env::{

@@ -165,6 +165,10 @@ mod tests {
         NodeConfig     - - A  r w a
         NodeRenewals   L V A  - - a
         NodeOwnRenewal - - -  r w a
+        NodeSpace      - - A  - - a
+        NodeVitals     - - A  - - a
+        ApiVitals      - - -  r w a
+        ApiReady       - - -  r w a
         ApiEvaluate    - - -  r w a
         ApiPlan        - - -  r w a
         ApiModify      - - -  - w a

@@ -101,6 +101,8 @@ kinds! {
     // Certificates are public and signed, and only the holder of the key can use one.
     NodeRenewals     = 184, 4, Node,                    [Log, View, Api], Some(Admin);
     NodeOwnRenewal   = 185, 4, Node,                    [],               Some(Reader);
+    NodeSpace        = 216, 5, Node,                    [Api],            Some(Admin);
+    NodeVitals       = 217, 5, Node,                    [Api],            Some(Admin);
 
     ClientClaim      = 128, 3, Client,                  [Api],            None;
 
@@ -216,6 +218,8 @@ kinds! {
     ApiKeepAlive     = 210, 4, Api(Admission::Own),     [],               Some(Reader);
     ApiCommit        = 211, 4, Api(Admission::Write),   [],               Some(Reader);
     ApiRollback      = 212, 4, Api(Admission::Own),     [],               Some(Reader);
+    ApiVitals        = 218, 5, Api(Admission::Status),  [],               Some(Reader);
+    ApiReady         = 219, 5, Api(Admission::Version), [],               Some(Reader);
 
     LogAppend        =  16, 1, Translated,              [Log, Api],       Some(Admin);
     LogRead          =  17, 1, Translated,              [View, Api],      Some(Admin);

@@ -51,10 +51,14 @@ pub mod request;
 pub mod scope;
 pub mod search;
 #[doc(hidden)]
+pub mod space;
+#[doc(hidden)]
 pub mod spatial;
 pub mod support;
 pub mod tagged;
 pub mod view;
+#[doc(hidden)]
+pub mod vitals;
 
 use crate::codec::DecodeError;
 use serde::{Serialize, de::DeserializeOwned};

@@ -34,20 +34,33 @@ struct Congestion {
     lost: u64,
     /// Packets wait in a queue of the network.
     queued: bool,
-    /// All packets that the peer has acknowledged.
-    acked_packets: u64,
+    total: Acknowledged,
 }
 
-/// The number of packets that the peer of a connection has acknowledged. quinn tells only the controller.
-pub(super) fn acked_packets(connection: &quinn::Connection) -> u64 {
+/// All that the peer of a connection has acknowledged.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Acknowledged {
+    pub packets: u64,
+    pub bytes: u64,
+}
+
+/// quinn reports acknowledgements only to the controller.
+pub(super) fn acknowledged(connection: &quinn::Connection) -> Acknowledged {
     let controller = connection.congestion_state().into_any();
-    controller.downcast_ref::<Congestion>().expect("every endpoint has this controller").acked_packets
+    controller.downcast_ref::<Congestion>().expect("every endpoint has this controller").total
 }
 
 impl ControllerFactory for CongestionConfig {
     fn build(self: Arc<Self>, now: Instant, mtu: u16) -> Box<dyn Controller> {
         let cubic = Arc::new(CubicConfig::default()).build(now, mtu);
-        Box::new(Congestion { cubic, floor: self.floor, acked: 0, lost: 0, queued: false, acked_packets: 0 })
+        Box::new(Congestion {
+            cubic,
+            floor: self.floor,
+            acked: 0,
+            lost: 0,
+            queued: false,
+            total: Acknowledged::default(),
+        })
     }
 }
 
@@ -79,7 +92,8 @@ impl Controller for Congestion {
 
     fn on_ack(&mut self, now: Instant, sent: Instant, bytes: u64, app_limited: bool, rtt: &RttEstimator) {
         self.acked += bytes;
-        self.acked_packets += 1;
+        self.total.packets += 1;
+        self.total.bytes += bytes;
         self.forget();
         self.queued = is_queued(rtt.get(), rtt.min());
         self.cubic.on_ack(now, sent, bytes, app_limited, rtt)
@@ -127,7 +141,8 @@ mod tests {
         #[allow(clippy::disallowed_methods, reason = "the test needs any instant")]
         let start = Instant::now();
         let cubic = Arc::new(CubicConfig::default()).build(start, PACKET as u16);
-        let mut controller = Congestion { cubic, floor, acked: 0, lost: 0, queued: false, acked_packets: 0 };
+        let mut controller =
+            Congestion { cubic, floor, acked: 0, lost: 0, queued: false, total: Acknowledged::default() };
         for packet in 1..20_000 {
             let sent = start + Duration::from_millis(packet);
             match packet % lost_of {

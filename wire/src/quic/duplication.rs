@@ -3,7 +3,8 @@
 //! The sender of a lost packet notices it after a round trip at the earliest, so that its data needs two. If a copy follows after a
 //! few milliseconds, then both must be lost for that to happen. The receiver discards copies by their packet number.
 //!
-//! Copies have a small fixed rate, so that they don't add to congestion. Bulk data is beyond it, and gains nothing from them.
+//! Copies have a fixed rate. Bulk data gains nothing from them, and on a slow link they would take most of its bandwidth. So while an
+//! address gets bulk data, only small packets are copied.
 
 use crate::env::Env;
 use beam_env::transmit::{DelayedTransmit, Transmitter};
@@ -27,6 +28,11 @@ const COPY_AFTER: Duration = Duration::from_millis(3);
 /// The rate of copies to an address, and how many may be sent at once.
 const BYTES_PER_SECOND: f64 = (1 << 20) as f64;
 const BURST_BYTES: f64 = (256 << 10) as f64;
+/// A connection carries bulk data if it sends so many bytes between two looks, in packets that are full on average.
+const BULK_BYTES: u64 = 24 << 10;
+const FULL_PACKET_BYTES: u64 = 1000;
+/// For how long full packets are not copied after that.
+const BULK_FOR: Duration = Duration::from_secs(5);
 /// The size of the IP and UDP headers.
 const HEADER_BYTES: usize = 28;
 
@@ -40,6 +46,7 @@ pub(super) struct DuplicatingSocket {
 /// An address to which packets were lost.
 struct Lossy {
     until: Instant,
+    bulk_until: Instant,
     /// What may be copied now, as of `at`.
     bytes: f64,
     at: Instant,
@@ -74,14 +81,24 @@ impl DuplicatingSocket {
         let now = self.env.now();
         let mut lossy = self.lossy();
         lossy.retain(|_, other| other.until > now);
-        lossy.entry(address).or_insert(Lossy { until: now, bytes: BURST_BYTES, at: now }).until = now + LOSSY_FOR;
+        let new = Lossy { until: now, bulk_until: now, bytes: BURST_BYTES, at: now };
+        lossy.entry(address).or_insert(new).until = now + LOSSY_FOR;
+    }
+
+    /// A connection to this address has sent so much since the last look.
+    pub fn has_sent(&self, address: SocketAddr, bytes: u64, packets: u64) {
+        let is_bulk = bytes >= BULK_BYTES.max(packets * FULL_PACKET_BYTES);
+        if is_bulk && let Some(to) = self.lossy().get_mut(&address) {
+            to.bulk_until = self.env.now() + BULK_FOR;
+        }
     }
 
     fn is_copied(&self, transmit: &Transmit) -> bool {
         let mut lossy = self.lossy();
         let Some(to) = lossy.get_mut(&transmit.destination) else { return false };
         let now = self.env.now();
-        now < to.until && to.take(now, transmit.contents.len() + HEADER_BYTES)
+        let is_bulk = now < to.bulk_until && transmit.contents.len() as u64 >= FULL_PACKET_BYTES;
+        now < to.until && !is_bulk && to.take(now, transmit.contents.len() + HEADER_BYTES)
     }
 }
 

@@ -214,16 +214,19 @@ impl Endpoint {
         self.shared.quinn.connect_with(config, address, SERVER_NAME)
     }
 
-    /// Watches a connection for lost packets, as long as it is open.
+    /// Watches a connection for lost packets and for bulk data, as long as it is open.
     pub(super) async fn watch_losses(&self, connection: &quinn::Connection) {
-        let mut before = 0;
+        let (socket, address) = (&self.shared.socket.0, connection.remote_address());
+        let mut before = quinn::ConnectionStats::default();
         loop {
             self.shared.env.sleep(LOOK_EVERY).await;
-            let lost = connection.stats().path.lost_packets;
-            if lost > before {
-                self.shared.socket.0.has_lost(connection.remote_address(), connection.rtt());
+            let stats = connection.stats();
+            if stats.path.lost_packets > before.path.lost_packets {
+                socket.has_lost(address, connection.rtt());
             }
-            before = lost;
+            let (sent, sent_before) = (stats.udp_tx, before.udp_tx);
+            socket.has_sent(address, sent.bytes - sent_before.bytes, sent.datagrams - sent_before.datagrams);
+            before = stats;
         }
     }
 

@@ -193,7 +193,20 @@ impl Peer {
 
     /// The number of our packets that the peer has acknowledged. While it grows, packets get through in both directions.
     pub fn packets_acknowledged(&self) -> u64 {
-        super::congestion::acked_packets(&self.connection)
+        super::congestion::acknowledged(&self.connection).packets
+    }
+
+    /// The size of those packets.
+    #[doc(hidden)]
+    pub fn bytes_acknowledged(&self) -> u64 {
+        super::congestion::acknowledged(&self.connection).bytes
+    }
+
+    /// The number of packets that were sent, and of those that were lost. Probes of the path's MTU are not counted as lost.
+    #[doc(hidden)]
+    pub fn packets_sent_and_lost(&self) -> (u64, u64) {
+        let path = self.connection.stats().path;
+        (path.sent_packets, path.lost_packets)
     }
 
     /// Closes the connection, which ends all its calls. The peer receives `why`.

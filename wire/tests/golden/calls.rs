@@ -48,6 +48,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiModify => names::<request::ApiModify>(kind),
         Kind::ViewPartial => names::<request::FragmentRequest>(kind),
         Kind::ViewEvaluate => names::<request::ViewEvaluate>(kind),
+        Kind::NodeSpace => names::<beam_wire::message::space::NodeSpace>(kind),
+        Kind::NodeVitals => names::<beam_wire::message::vitals::NodeVitals>(kind),
+        Kind::ApiVitals => names::<beam_wire::message::vitals::ApiVitals>(kind),
+        Kind::ApiReady => names::<beam_wire::message::vitals::ApiReady>(kind),
         Kind::NodeConfig => names::<beam_wire::message::config::NodeConfig>(kind),
         Kind::NodeRevocations => {
             samples.add("one", NodeRevocations { list: "name=alice 1767225600 00\n".into() });

@@ -15,6 +15,7 @@ mod requests;
 mod search;
 mod values;
 mod views;
+mod vitals;
 
 use beam_wire::codec;
 use beam_wire::command::Command;
@@ -70,6 +71,7 @@ fn encodings_have_not_changed() {
     let mut samples = Samples::default();
     nouns::nouns(&mut samples);
     config::add(&mut samples);
+    vitals::add(&mut samples);
     databases::add(&mut samples);
     open::add(&mut samples);
     requests::add(&mut samples);

@@ -1,8 +1,10 @@
-//! Collects the metrics of all nodes, for clients that may only reach api nodes.
+//! Collects the metrics and the vitals of all nodes, for clients that may only reach api nodes.
 
 use super::Status;
+use beam_wire::message::Call;
 use beam_wire::message::api::NodeStatus;
 use beam_wire::message::metrics::{ApiMetricsReply, NodeMetrics};
+use beam_wire::message::vitals::{NodeVitals, Vitals};
 use beam_wire::quic::{Lane, NodeAddress};
 use beam_wire::{Name, Role};
 use futures::future::join_all;
@@ -17,8 +19,20 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const RECONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
 impl Status {
-    /// Asks every node that DNS names. A node that stays down does not delay the metrics of the others.
     pub(crate) async fn metrics(&self) -> ApiMetricsReply {
+        let began = self.env.now();
+        let nodes = self.ask_all(&NodeMetrics).await;
+        *self.silent() = nodes.iter().filter(|node| node.status.is_err()).map(|node| node.node.clone()).collect();
+        ApiMetricsReply { nodes, age: self.env.now() - began }
+    }
+
+    /// Nodes that do not respond are missing, and so are those of earlier releases.
+    pub(crate) async fn vitals(&self) -> Vec<Vitals> {
+        self.ask_all(&NodeVitals).await.into_iter().filter_map(|node| node.status.ok()).collect()
+    }
+
+    /// Asks every node that DNS names. A node that stays down does not delay the answers of the others.
+    async fn ask_all<C: Call>(&self, call: &C) -> Vec<NodeStatus<C::Reply>> {
         let Status { env, peers, directory, .. } = self;
         let began = env.now();
         let nodes = [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| directory.nodes_everywhere(role));
@@ -26,15 +40,13 @@ impl Status {
         let asked = nodes.into_values().map(|address| async move {
             let within = if self.silent().contains(&address.node) { RECONNECT_TIMEOUT } else { TIMEOUT };
             let status = match env.timeout(within, peers.peer(&address.target(), Lane::Calls)).await {
-                Ok(Ok(peer)) => peer.ask(&NodeMetrics, began + TIMEOUT).await.map_err(|error| error.message),
+                Ok(Ok(peer)) => peer.ask(call, began + TIMEOUT).await.map_err(|error| error.message),
                 Ok(Err(error)) => Err(error.message),
                 Err(_) => Err("connecting timed out".to_owned()),
             };
             NodeStatus { node: address.node, datacenter: address.datacenter, status }
         });
-        let nodes = join_all(asked).await;
-        *self.silent() = nodes.iter().filter(|node| node.status.is_err()).map(|node| node.node.clone()).collect();
-        ApiMetricsReply { nodes, age: env.now() - began }
+        join_all(asked).await
     }
 
     fn silent(&self) -> MutexGuard<'_, BTreeSet<Name>> {

@@ -2,16 +2,20 @@
 
 use super::Writes;
 use super::verdict::{judge, verdict, wrong_epoch};
+use crate::space::Admitted;
 use crate::version::resolve::reason_by;
-use beam_wire::command::Verdict;
+use beam_wire::command::{Command, FactRef, Verdict};
 use beam_wire::database::bare;
+use beam_wire::env::Size;
 use beam_wire::message::log::BODY_BYTES_MAX;
-use beam_wire::{CallError, Code, Epoch, LogIndex, Retry, TransactionId, Version};
+use beam_wire::settings::SETTINGS_GRAPH;
+use beam_wire::{CallError, Code, Epoch, LogIndex, Retry, Term, TransactionId, Version};
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the log may take to acknowledge an append. Without a quorum, writers get an error after this time.
+/// How long the log may take to acknowledge an append. Without a quorum, writers get an error after this time. A large entry waits
+/// longer while the log works.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// How long a part of a large transaction waits for the views.
@@ -42,12 +46,33 @@ pub(super) enum DependsOn {
     Views,
 }
 
+/// Whether an entry needs room on the disks, and in the quota of its database.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Growth {
+    /// It inserts facts outside of the settings.
+    Inserts,
+    /// It only deletes, changes settings, or commits parts that were admitted before.
+    None,
+}
+
+impl Growth {
+    /// That of some inserts, given the terms that come with them.
+    pub fn of(terms: &[Term], inserts: &[FactRef]) -> Growth {
+        let is_setting = |fact: &FactRef| {
+            let graph = fact.graph.and_then(|position| terms.get(position as usize));
+            matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH)
+        };
+        if inserts.iter().all(is_setting) { Growth::None } else { Growth::Inserts }
+    }
+}
+
 /// An entry for the log.
 pub(super) struct Outgoing {
     pub epoch: Epoch,
     pub id: TransactionId,
     pub body: Bytes,
     pub depends_on: DependsOn,
+    pub growth: Growth,
 }
 
 /// What this node knows of an entry when the log has acknowledged it.
@@ -70,7 +95,7 @@ impl Writes {
         wait: AwaitVerdict,
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
-        let Outgoing { epoch, id, body, depends_on } = entry;
+        let Outgoing { epoch, id, body, depends_on, growth } = entry;
         let bytes = bare(&body).len();
         if bytes > BODY_BYTES_MAX {
             let message = format!(
@@ -79,10 +104,19 @@ impl Writes {
             return Err(CallError::never(Code::TooLarge, message));
         }
 
+        let until = reason_by(self.env.now(), deadline);
+        let is_large = self.env.sizes().is_reached(Size::BulkEntryBytes, bytes);
+        let admitted = match growth {
+            Growth::Inserts => Some(self.admit(&body, is_large, until).await?),
+            Growth::None => None,
+        };
         let now = self.env.now();
-        let until = reason_by(now, deadline).min(now + APPEND_TIMEOUT);
-        let receipt = self.shared.appender.append_with_receipt(body, until).await?;
+        let receipt = match is_large {
+            true => Box::pin(self.shared.bulk_appender.append_in_turn(body, APPEND_TIMEOUT, until)).await?,
+            false => self.shared.appender.append_with_receipt(body, until.min(now + APPEND_TIMEOUT)).await?,
+        };
         let version = receipt.version;
+        admitted.into_iter().flatten().for_each(|admitted| admitted.appended_at(version.index));
         self.versions.saw_in_log(version);
         if version.epoch != epoch {
             // Every view rejects a transaction of an older epoch.
@@ -117,6 +151,11 @@ impl Writes {
         Ok((version, Some(verdict)))
     }
 
+    async fn admit(&self, body: &Bytes, is_large: bool, deadline: Instant) -> Result<[Admitted; 2], CallError> {
+        let bytes = Command::bytes_of(body) as u64;
+        Ok([self.quota.admit(bytes, is_large, deadline).await?, self.shared.space.admit(bytes, deadline).await?])
+    }
+
     /// Fails with `NoDatabase` if an entry was refused, and its database is dropped. No verdict has a reason of its own for that.
     async fn check_database(&self, at: Version, verdict: Verdict, deadline: Instant) -> Result<(), CallError> {
         match verdict {
@@ -131,13 +170,14 @@ impl Writes {
         epoch: Epoch,
         id: TransactionId,
         body: Bytes,
+        growth: Growth,
         wait: AwaitVerdict,
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
         self.format.check_takes_bulks().await?;
         self.versions.hold_back(deadline).await?;
         let body = self.envelope().put_on(&body);
-        match self.append(Outgoing { epoch, id, body, depends_on: DependsOn::Nothing }, wait, deadline).await? {
+        match self.append(Outgoing { epoch, id, body, depends_on: DependsOn::Nothing, growth }, wait, deadline).await? {
             // A part of a committed transaction keeps its own index. The last entry is then found to be the duplicate.
             (version, Some(Verdict::Duplicate { .. })) => Ok((version, None)),
             (version, Some(verdict)) => Ok((judge(version, verdict)?, Some(verdict))),

@@ -1,17 +1,20 @@
 //! One attempt at a planned write: the stages in their order, up to the verdict.
 
-use super::append::{AwaitVerdict, DependsOn, Outgoing};
+use super::SettingsWrite;
+use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::decide::{Attempts, Sent};
 use super::shapes::{Known, linked_shapes_denied};
 use super::validate::Validation;
 use super::{Order, PlannedWrite, Writes};
 use crate::admit::Turn;
+use crate::space::uncommitted::Hold;
 use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Receipt;
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, LogIndex, Term, TransactionId, Version};
 use bytes::Bytes;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How a step of the retry loop has ended.
@@ -44,6 +47,8 @@ pub(super) struct Underway<'a> {
     can_expand: bool,
     validation: Validation,
     turn: Option<Turn>,
+    /// A validation may take so long that the parts would count as abandoned.
+    _hold: Option<Arc<Hold>>,
 }
 
 impl<'a> Underway<'a> {
@@ -65,6 +70,7 @@ impl<'a> Underway<'a> {
         Ok(Underway {
             writes,
             order,
+            _hold: (!write.parts.is_empty()).then(|| writes.hold(write.id, write.epoch)),
             write,
             has_stamps,
             append_time: Duration::ZERO,
@@ -74,6 +80,11 @@ impl<'a> Underway<'a> {
             validation,
             turn: None,
         })
+    }
+
+    /// The write is refused for good. Parts that this node has made for it are released, and those of a client are the client's.
+    pub fn give_up(&self) {
+        self.write.own_parts.iter().for_each(|hold| hold.release_at_end(true));
     }
 
     /// Appends the write.
@@ -175,7 +186,7 @@ impl<'a> Underway<'a> {
         let id = TransactionId::new(index, env.random_u128());
         let empty = Command::Transact(Builder::new().build(epoch, id, index, Vec::new())).encode();
         let body = self.stamped(Fence { checked_at: index, is_marked: true }, empty);
-        let mark = Outgoing { epoch, id, body, depends_on: DependsOn::Views };
+        let mark = Outgoing { epoch, id, body, depends_on: DependsOn::Views, growth: Growth::None };
         self.writes.append(mark, AwaitVerdict::Always, self.order.deadline).await?;
         self.probe().await
     }
@@ -201,13 +212,17 @@ impl<'a> Underway<'a> {
             Sent::Probe => Fence::NEVER,
             _ => Fence { checked_at: self.known.at.index, is_marked: self.write.changes_shapes },
         };
-        let entry =
-            Outgoing { epoch: self.write.epoch, id: self.write.id, body: self.stamped(fence, body), depends_on };
+        let growth = if sent == Sent::Probe { Growth::None } else { self.write.growth };
+        let PlannedWrite { epoch, id, .. } = self.write;
+        let entry = Outgoing { epoch, id, body: self.stamped(fence, body), depends_on, growth };
         let began = self.writes.env.now();
         let (version, verdict) = self.writes.append(entry, self.order.wait, self.order.deadline).await?;
 
         self.append_time = self.writes.env.now() - began;
         self.last_entry = version;
+        if self.write.settings != SettingsWrite::None {
+            self.writes.quota.forget();
+        }
         if verdict.is_none_or(|verdict| verdict == Verdict::Committed) && !fence.is_marked {
             self.writes.shapes.passed(&self.known, version, self.writes.env.now());
             self.writes.sources.fanout.saw_database_at(version);

@@ -3,7 +3,7 @@
 //! The latest catalog explains a refusal before anything is appended. Views decide: if the catalog has changed meanwhile, they reject
 //! the entry, and the catalog is read again. A drop does not wait for views that lag, because it may be what relieves them.
 
-use super::append::{AwaitVerdict, DependsOn, Outgoing};
+use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::verdict::judge;
 use super::{Sender, Writes};
 use beam_wire::command::{Builder, Command, Fence, Rejection, Stamp, Verdict};
@@ -45,7 +45,8 @@ impl Writes {
             let empty = Command::Transact(Builder::new().build(at.epoch, request.id, at.index, Vec::new())).encode();
             let fence = Fence { checked_at: at.index, is_marked: request.change == DatabaseChange::Drop };
             let body = Stamp::untimed(sender.writer.clone()).put_with(fence, &envelope.put_on(&empty));
-            let entry = Outgoing { epoch: at.epoch, id: request.id, body, depends_on: DependsOn::Views };
+            let entry =
+                Outgoing { epoch: at.epoch, id: request.id, body, depends_on: DependsOn::Views, growth: Growth::None };
             let (version, verdict) = self.append(entry, AwaitVerdict::Always, deadline).await?;
             match verdict.expect("the verdict was awaited") {
                 Verdict::Rejected(Rejection::Fenced) => {}

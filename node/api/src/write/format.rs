@@ -2,7 +2,9 @@
 
 use beam_fanout::position;
 use beam_remote::view::{Asking, RemoteViews, View, Views};
-use beam_wire::command::{BULK_FORMAT, LONG_FACTS_FORMAT, SHORT_FACT_BYTES_MAX, SPARING_FORMAT, STAMP_FORMAT};
+use beam_wire::command::{
+    BULK_FORMAT, LONG_FACTS_FORMAT, RELEASE_FORMAT, SHORT_FACT_BYTES_MAX, SPARING_FORMAT, STAMP_FORMAT,
+};
 use beam_wire::database::DATABASES_FORMAT;
 use beam_wire::env::Env;
 use beam_wire::message::view::ViewRules;
@@ -88,6 +90,14 @@ impl FormatInForce {
             return Ok(());
         }
         Err(CallError::never(Code::Unsupported, format!("several databases need {}", upgrade_to(DATABASES_FORMAT))))
+    }
+
+    /// Refuses a release unless it is known that all views carry it out.
+    pub async fn check_has_releases(&self, epoch: Epoch) -> Result<(), CallError> {
+        if self.has(epoch, RELEASE_FORMAT).await? {
+            return Ok(());
+        }
+        Err(CallError::never(Code::Unsupported, format!("releasing parts needs {}", upgrade_to(RELEASE_FORMAT))))
     }
 
     /// Refuses a part with a long fact unless it is known that all views can apply it.

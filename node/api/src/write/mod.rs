@@ -9,7 +9,7 @@
 //! 3. [`validate`]: the result must conform to the [`shapes`].
 //! 4. [`keep`] the system graphs through a clear of all graphs, unless the command [`format`] does that.
 //! 5. Encode. A write that needs none of the stages 2 to 4 keeps the bytes in which it came.
-//! 6. [`append`] the entry.
+//! 6. [`append`] the entry, if the disks and the quota have [room](crate::space) for what it inserts.
 //! 7. Judge its [`verdict`].
 //!
 //! Stages 2 to 4 read one version, and add what they have read to the read set. So their work holds at the commit, or
@@ -36,10 +36,11 @@ mod shapes;
 mod validate;
 pub(crate) mod verdict;
 
-pub(crate) use append::AwaitVerdict;
+pub(crate) use append::{AwaitVerdict, Growth};
 pub(crate) use authorize::{SettingsWrite, own_envelope};
 pub(crate) use clears::whole_graphs;
 pub(crate) use decide::Replan;
+pub(crate) use format::FormatInForce;
 pub(crate) use parts::{Collected, Parts};
 pub(crate) use planned::PlannedWrite;
 pub(crate) use run::{Order, Plan, Route, Written};
@@ -47,17 +48,19 @@ pub(crate) use run::{Order, Plan, Route, Written};
 use crate::admit::Limit;
 use crate::settings::Settings;
 use crate::source::Sources;
+use crate::space::uncommitted::{Hold, Sweeper};
+use crate::space::{Quota, Space};
 use crate::version::Versions;
 use beam_remote::log::{Appender, RemoteLog};
 use beam_remote::view::RemoteViews;
-use beam_wire::command::Writer;
+use beam_wire::command::{Release, Writer};
 use beam_wire::database::Envelope;
 use beam_wire::env::Env;
 use beam_wire::message::request::UpdateOptions;
-use beam_wire::{ClientRole, Identity, Name};
-use format::FormatInForce;
+use beam_wire::{CallError, ClientRole, Epoch, Identity, Name, TransactionId, Version};
 use shapes::ShapesInForce;
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// What the writes of one database need: the log to append to and to search, and views for facts and verdicts.
 pub(crate) struct Writes {
@@ -68,20 +71,32 @@ pub(crate) struct Writes {
     sources: Arc<Sources>,
     shared: Arc<WriteShared>,
     shapes: ShapesInForce,
+    quota: Arc<Quota>,
 }
 
 /// What the writes of all databases share.
 pub(crate) struct WriteShared {
     format: Arc<FormatInForce>,
     appender: Appender,
+    bulk_appender: Appender,
     log: RemoteLog,
     searches: Limit,
+    space: Arc<Space>,
+    pub sweeper: Arc<Sweeper>,
 }
 
 impl WriteShared {
-    pub fn new(env: &Env, views: RemoteViews, log: RemoteLog) -> WriteShared {
+    pub fn new(env: &Env, node: Name, views: RemoteViews, log: RemoteLog, space: Arc<Space>) -> WriteShared {
         let format = Arc::new(FormatInForce::new(env, views));
-        WriteShared { format, appender: log.appender(), log, searches: committed::limit() }
+        WriteShared {
+            sweeper: Sweeper::new(node, space.clone(), log.clone(), format.clone()),
+            format,
+            appender: log.appender(),
+            bulk_appender: log.bulk_appender(),
+            log,
+            searches: committed::limit(),
+            space,
+        }
     }
 }
 
@@ -89,6 +104,7 @@ impl Writes {
     pub fn new(env: &Env, versions: Arc<Versions>, settings: Arc<Settings>, shared: Arc<WriteShared>) -> Writes {
         Writes {
             env: env.clone(),
+            quota: Quota::new(shared.space.clone(), settings.sources.clone(), versions.clone()),
             versions,
             format: shared.format.clone(),
             sources: settings.sources.clone(),
@@ -96,6 +112,22 @@ impl Writes {
             shared,
             shapes: ShapesInForce::new(),
         }
+    }
+
+    /// Succeeds if the log and the disks would take a small insert now.
+    pub async fn check_ready(&self, deadline: Instant) -> Result<(), CallError> {
+        self.shared.space.admit(1, deadline).await?;
+        self.shared.log.check_takes_entries(deadline).await
+    }
+
+    /// Frees the parts of a transaction whose writer has given it up.
+    pub async fn release(&self, release: Release, epoch: Epoch) -> Result<Version, CallError> {
+        self.shared.sweeper.release(self.sources.database.id, release, epoch).await
+    }
+
+    /// Keeps the parts of a transaction from being taken for abandoned.
+    fn hold(&self, id: TransactionId, epoch: Epoch) -> Arc<Hold> {
+        self.shared.sweeper.hold(self.sources.database.id, id, epoch)
     }
 
     /// The envelope of its transactions and parts.

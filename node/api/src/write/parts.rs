@@ -1,10 +1,11 @@
 //! Collects the facts of a write of any size, and reads the parts of a transaction back from the log.
 //!
-//! Many facts leave for the log part by part, so they are never in memory all at once. If this node fails before the
-//! last entry, or the transaction has a conflict, its parts expire in the log.
+//! Many facts leave for the log part by part, so they are never in memory all at once. If the transaction is not committed, its
+//! parts are [released](crate::space::uncommitted).
 
 use super::verdict::{check_triple_terms, too_large};
-use super::{AwaitVerdict, PlannedWrite, SettingsWrite, Writes, own_envelope};
+use super::{AwaitVerdict, Growth, PlannedWrite, SettingsWrite, Writes, own_envelope};
+use crate::space::uncommitted::Hold;
 use beam_engine::Change;
 use beam_wire::command::{BULK_FORMAT, Builder, Bulk, Command, JOINED_BYTES_MAX, Part, PartBuilder, Transact};
 use beam_wire::database::{Envelope, bare};
@@ -16,6 +17,7 @@ use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Term, TermId, Transactio
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
 use std::collections::HashMap;
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// Parts that wait for the log: 4 MB.
@@ -46,6 +48,8 @@ pub(crate) struct Collected {
     pub deletes: u64,
     settings: SettingsWrite,
     changes_shapes: bool,
+    /// Set from the first part on.
+    hold: Option<Arc<Hold>>,
 }
 
 impl Collected {
@@ -59,6 +63,7 @@ impl Collected {
         write.settings = write.settings.max(self.settings);
         write.changes_shapes |= self.changes_shapes;
         write.has_shape_facts |= self.changes_shapes;
+        write.own_parts = self.hold.inspect(|hold| hold.release_at_end(false));
         Ok(write)
     }
 }
@@ -81,9 +86,11 @@ impl<'a> Parts<'a> {
         Parts { collected, ..self }
     }
 
-    /// Appends all facts so far, for a write that gets more of them in a later call.
+    /// Appends all facts so far, for a write that gets more of them in a later call. They are released if no write is made of them.
     pub async fn pause(mut self) -> Result<Collected, CallError> {
-        Ok(Collected { parts: self.send_rest().await?, ..self.collected })
+        let parts = self.send_rest().await;
+        self.collected.hold.iter().for_each(|hold| hold.release_at_end(true));
+        Ok(Collected { parts: parts?, ..self.collected })
     }
 
     /// Adds a fact to insert or to delete. `term` returns the terms that the database may not have.
@@ -115,7 +122,7 @@ impl<'a> Parts<'a> {
         loop {
             tokio::select! {
                 biased;
-                Some(entries) = self.appending.next() => self.collected.parts.push(entries?),
+                Some(entries) = self.appending.next() => self.note(entries)?,
                 next = &mut next => return Ok(next),
             }
         }
@@ -160,14 +167,16 @@ impl<'a> Parts<'a> {
         if part.format() > BULK_FORMAT {
             self.writes.format.check_takes_long_facts(self.read.epoch).await?;
         }
+        let growth = Growth::of(&part.terms, &part.inserts);
         let bodies = part.into_bodies();
 
         let Parts { writes, id, read, deadline, .. } = *self;
+        self.collected.hold.get_or_insert_with(|| writes.hold(id, read.epoch));
         self.appending.push_back(Box::pin(async move {
             let mut entries = Vec::new();
             for body in bodies {
                 let (version, _) =
-                    writes.append_part(read.epoch, id, body, AwaitVerdict::IfUncertain, deadline).await?;
+                    writes.append_part(read.epoch, id, body, growth, AwaitVerdict::IfUncertain, deadline).await?;
                 entries.push(version.index);
             }
             Ok(entries)
@@ -179,9 +188,18 @@ impl<'a> Parts<'a> {
     }
 
     async fn received(&mut self) -> Result<(), CallError> {
-        if let Some(entries) = self.appending.next().await {
-            self.collected.parts.push(entries?);
+        match self.appending.next().await {
+            Some(entries) => self.note(entries),
+            None => Ok(()),
         }
+    }
+
+    /// Notes the entries of a part. If it is refused for good, so is the write.
+    fn note(&mut self, entries: Result<Vec<LogIndex>, CallError>) -> Result<(), CallError> {
+        if entries.as_ref().is_err_and(super::run::is_final) {
+            self.collected.hold.iter().for_each(|hold| hold.release_at_end(true));
+        }
+        self.collected.parts.push(entries?);
         Ok(())
     }
 }

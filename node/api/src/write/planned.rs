@@ -1,7 +1,9 @@
 //! A write as its route has planned it, and as the stages of one attempt change it.
 
+use super::Growth;
 use super::authorize::{SettingsWrite, writes_shapes};
 use super::verdict::too_large;
+use crate::space::uncommitted::Hold;
 use beam_wire::command::{AccessPath, Bulk, Command, READS_MAX, Transact};
 use beam_wire::command::{BULK_FORMAT, TooLarge};
 use beam_wire::fact::GraphPattern;
@@ -9,6 +11,7 @@ use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Epoch, LogIndex, TransactionId, Version};
 use bytes::Bytes;
+use std::sync::Arc;
 
 /// A write with more facts is large.
 const SMALL_FACTS_MAX: usize = 256;
@@ -25,6 +28,9 @@ pub(crate) struct PlannedWrite {
     pub clears: Vec<GraphPattern>,
     /// The entries of the parts, which are in the log already.
     pub parts: Vec<Vec<LogIndex>>,
+    /// Set if this node has made them.
+    pub(super) own_parts: Option<Arc<Hold>>,
+    pub(super) growth: Growth,
     pub settings: SettingsWrite,
     pub changes_shapes: bool,
     /// Whether it changes the shapes by single facts, and not only by a clear.
@@ -51,7 +57,8 @@ pub(super) struct Draft {
 
 impl PlannedWrite {
     /// Encodes a command.
-    pub fn new(command: Bulk) -> Result<PlannedWrite, CallError> {
+    pub fn new(mut command: Bulk) -> Result<PlannedWrite, CallError> {
+        command.remove_repeated_parts();
         let write = PlannedWrite::encoded(&command, Bytes::new())?;
         Ok(PlannedWrite { body: encode(command).map_err(too_large)?, ..write })
     }
@@ -68,6 +75,8 @@ impl PlannedWrite {
             reads: ReadSet { index: *read_index, paths: reads.clone() },
             clears: command.clears.clone(),
             parts: command.parts.clone(),
+            own_parts: None,
+            growth: Growth::of(terms, inserts),
             settings: SettingsWrite::of_bulk(command)?,
             changes_shapes: clears_shapes || has_shape_facts,
             has_shape_facts,

@@ -101,7 +101,12 @@ impl Writes {
                     run.has_crossed_epochs = true;
                     next = Next::Replan;
                 }
-                (Next::Finish, outcome) => return outcome,
+                (Next::Finish, outcome) => {
+                    if outcome.as_ref().is_err_and(is_final) {
+                        run.underway.iter().for_each(Underway::give_up);
+                    }
+                    return outcome;
+                }
                 (Next::Replan | Next::Retry, _) => {
                     let wait = pause.scattered(|n| self.env.random_below(n));
                     // An attempt that the deadline cuts off would leave the outcome unknown.
@@ -119,6 +124,11 @@ impl Writes {
     }
 }
 
+/// Whether a write with this error has not committed, and would not on another node either.
+pub(super) fn is_final(error: &CallError) -> bool {
+    !error.is_retryable() && !matches!(error.code, Code::OutcomeUnknown | Code::Deadline | Code::WrongEpoch)
+}
+
 impl Run<'_> {
     async fn step(&mut self, next: Next) -> Result<Ended, CallError> {
         if next == Next::Replan {
@@ -133,7 +143,11 @@ impl Run<'_> {
                 }
                 Plan::Outdated => return Ok(Ended::Outdated),
             };
-            self.writes.authorize(write.settings, self.order.sender).await?;
+            let authorized = self.writes.authorize(write.settings, self.order.sender).await;
+            if authorized.as_ref().is_err_and(is_final) {
+                write.own_parts.iter().for_each(|hold| hold.release_at_end(true));
+            }
+            authorized?;
             self.attempts = self.attempts.with_reads(!write.reads.paths.is_empty());
             self.underway = Some(Underway::begin(self.writes, write, self.order).await?);
         }

@@ -5,7 +5,7 @@ use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::Log;
 use super::survival::{Loss, Nodes};
 use super::views::Views;
-use super::{backups, datacenters, restoring, standby, survival};
+use super::{ailments, backups, datacenters, restoring, standby, survival};
 use crate::coverage::{Newest, RangeReplicas, Spare};
 use crate::expiry::Expiring;
 use crate::truncation::{self, TruncateOptions, Truncation};
@@ -16,6 +16,7 @@ use beam_wire::message::health::ApiHealthReply;
 use beam_wire::message::history::Past;
 use beam_wire::message::log::LogStatusReply;
 use beam_wire::message::ownership::BackupDetails;
+use beam_wire::message::vitals::Vitals;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Name, Role};
@@ -38,6 +39,8 @@ pub struct Reports<'a> {
     pub expiring: &'a [Expiring],
     /// What nodes know of their topology files and of other certificates.
     pub configs: &'a [ConfigReport],
+    /// What nodes have observed of their disks, links and processes.
+    pub vitals: &'a [Vitals],
     /// The queries that nodes refuse.
     pub quarantined: &'a [Suspect],
     /// How far back the database can be read, if an api node knows that.
@@ -152,6 +155,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         None => survival::add_finding(&mut findings, unexplained, &log),
     }
     datacenters::merge_findings(&mut findings, reports, views.serve_everything(), &losses);
+    findings.extend(ailments::findings(reports.vitals));
     findings.extend(backups::findings(known_backups));
     // Only log nodes know the backups. If none responds, another finding says so.
     if let Some(error) = reports.backups.err().filter(|_| status.log.iter().any(|node| node.status.is_ok())) {

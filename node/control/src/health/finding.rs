@@ -9,6 +9,7 @@ use crate::truncation::{TruncateOptions, Truncation};
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::ownership::RefusalKind;
 use beam_wire::message::view::{Served, ViewProblem};
+use beam_wire::message::vitals::Ailment;
 use beam_wire::{LogIndex, Name};
 
 /// Something that an operator should know.
@@ -75,6 +76,22 @@ pub enum Cause {
         quorum: Option<Quorum>,
         /// The voters that do not respond.
         silent: Vec<Name>,
+    },
+    /// A leader is elected, and its entries reach no majority in time: writes and reads of the latest version fail or are slow.
+    LeaderStalled {
+        /// The leader.
+        node: Name,
+        /// What it reports of its entries and its links.
+        report: String,
+    },
+    /// Nodes respond, and a disk, a link or a process of theirs is sick.
+    Ailing {
+        /// One node, or all that use the same link.
+        nodes: Vec<Name>,
+        /// Their datacenter.
+        datacenter: Name,
+        /// What is wrong.
+        ailment: Ailment,
     },
     /// A log node does not respond.
     LogNodeUnreachable {
@@ -299,7 +316,14 @@ pub enum Remedy {
     RebuildAndRecoverLog(Vec<Name>),
     /// Check why a voter receives no entries from the leader, then restart it.
     CheckVoter(Name),
-    /// Repair or replace the disk of a log node, then restart it.
+    /// Check the hardware or the settings that an ailment points to.
+    Treat {
+        /// The nodes.
+        nodes: Vec<Name>,
+        /// What is wrong with them.
+        ailment: Ailment,
+    },
+    /// Repair the disk of a log node, which then returns by itself, or replace it.
     RepairLogDisk(Name),
     /// Run `beam log recover`.
     RecoverLog,

@@ -1,5 +1,6 @@
 //! Findings as JSON documents. `kind` names the variant, the other keys are its fields.
 
+use super::ailments;
 use super::finding::{Cause, Finding, Quorum, Remedy};
 use super::survival::Loss;
 use crate::coverage::{self, Gap};
@@ -7,6 +8,7 @@ use crate::partitions::{describe, range_name};
 use beam_wire::Name;
 use beam_wire::message::contain::{Incident, Suspect};
 use beam_wire::message::view::ViewProblem;
+use beam_wire::message::vitals::Ailment;
 use serde_json::{Value, json};
 
 impl Finding {
@@ -94,6 +96,17 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::LogDiskFull { node, free_bytes, stops_writes } => json!({
             "kind": "log_disk_full", "node": node.as_str(), "free_bytes": free_bytes, "stops_writes": stops_writes,
         }),
+        Cause::LeaderStalled { node, report } => {
+            json!({ "kind": "leader_stalled", "node": node.as_str(), "report": report })
+        }
+        Cause::Ailing { nodes, datacenter, ailment } => {
+            let mut cause =
+                json!({ "kind": ailments::kind_of(ailment), "nodes": names(nodes), "datacenter": datacenter.as_str() });
+            if let Ailment::LossyLink { to, .. } = ailment {
+                cause["to"] = to.as_str().into();
+            }
+            cause
+        }
         Cause::LogNodeWarning { node, warning } => {
             json!({ "kind": "log_node_warning", "node": node.as_str(), "warning": warning })
         }
@@ -174,6 +187,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
             "topology": view.topology_lines(),
         }),
         Remedy::Replicas(coverage::Remedy::Restore) => json!({ "kind": "restore_backup" }),
+        Remedy::Treat { nodes, .. } => json!({ "kind": "check_nodes", "nodes": names(nodes) }),
         Remedy::AwaitElection => json!({ "kind": "wait_for_election" }),
         Remedy::AwaitNode(node) => json!({ "kind": "wait", "nodes": [node.as_str()] }),
         Remedy::CheckLogConnection(node) => json!({ "kind": "check_log_connection", "node": node.as_str() }),

@@ -9,6 +9,7 @@
 //! or queries fail wherever they are sent, and otherwise *degraded*. A topology of a single node declares that there is no
 //! redundancy, so its lack is no finding there, and [`Health::is_single_node`] says so instead.
 
+pub(crate) mod ailments;
 pub(crate) mod backups;
 mod config;
 mod datacenters;

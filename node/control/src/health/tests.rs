@@ -282,6 +282,7 @@ impl Cluster {
             load,
             checks: Some(&checks),
             log: &[],
+            vitals: &[],
             expiring: &self.expiring,
             configs: &[],
             quarantined: &self.quarantined,

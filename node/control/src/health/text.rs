@@ -1,5 +1,6 @@
 //! Findings as sentences for operators.
 
+use super::ailments;
 use super::excerpt::{excerpt, one_line};
 use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use super::survival::Loss;
@@ -150,6 +151,12 @@ impl fmt::Display for Cause {
                     true => write!(f, ": writes fail, because the disks of a majority are full"),
                     false => write!(f, ": it accepts no entries; writes stop when a majority is full"),
                 }
+            }
+            Cause::LeaderStalled { node, report } => {
+                write!(f, "writes and reads of the latest version are held up at {node}: {report}")
+            }
+            Cause::Ailing { nodes, datacenter, ailment } => {
+                f.write_str(&ailments::sentence(nodes, datacenter, ailment))
             }
             Cause::LogNodeWarning { node, warning } => write!(f, "log node {node}: {warning}"),
             Cause::DatacenterDrained { datacenter } => {
@@ -329,8 +336,10 @@ impl fmt::Display for Remedy {
             }
             Remedy::RepairLogDisk(node) => write!(
                 f,
-                "repair the disk of {node}, and restart the node; with a new, empty disk it is replaced automatically"
+                "repair the disk of {node}, which then returns by itself. While the other voters have a quorum, you can also start it with \
+                 a new, empty disk"
             ),
+            Remedy::Treat { nodes, ailment } => f.write_str(&ailments::remedy(nodes, ailment)),
             Remedy::PassEntry { nodes, index } => write!(
                 f,
                 "install a release that can apply entry {index} on {}; if there is none, restore the version before it\n\
@@ -443,6 +452,7 @@ impl Remedy {
             | Remedy::CheckVoter(_)
             | Remedy::RepairDisks(_)
             | Remedy::RepairLogDisk(_)
+            | Remedy::Treat { .. }
             | Remedy::PassEntry { .. }
             | Remedy::AwaitNode(_)
             | Remedy::CheckLogConnection(_)

@@ -1,6 +1,7 @@
 //! The name and the meaning of each metric. Names and labels are promises: only add.
 
 use super::prometheus::{Exposition, Labels};
+use crate::health::ailments;
 use crate::health::backups::{is_fenced, upload_of};
 use crate::health::{Cause, Health, Restoring, Severity, StandbyData};
 use crate::partitions::describe;
@@ -9,6 +10,7 @@ use beam_wire::message::log::LogStatusReply;
 use beam_wire::message::metrics::{Histogram, NodeMetricsReply};
 use beam_wire::message::ownership::BackupDetails;
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
+use beam_wire::message::vitals::Vitals;
 use beam_wire::{Name, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -117,6 +119,39 @@ pub fn of_certificate(to: &mut Exposition, certificate: &str, expiry: Duration) 
 /// Adds how many requests are missing from the audit file of this process.
 pub fn of_audit(to: &mut Exposition, lost_lines: u64) {
     to.add("audit_lost_lines_total", "Lines that could not be written to the audit file.", &[], lost_lines);
+}
+
+/// Adds how many lines this process has dropped, because the reader of its stderr did not keep up.
+pub fn of_stderr(to: &mut Exposition, lost_lines: u64) {
+    to.add("stderr_lost_lines_total", "Lines that were dropped because stderr was blocked.", &[], lost_lines);
+}
+
+/// Adds what a node has observed of its disks, its links and its process.
+pub fn of_vitals(to: &mut Exposition, vitals: &Vitals) {
+    let Vitals { node, datacenter, counters, ailments } = vitals;
+    let labels = [("datacenter", datacenter.as_str()), ("node", node.as_str())];
+    if let Some(syncs) = &counters.log_syncs {
+        to.histogram("log_sync_duration_seconds", "Time until changes of the log are durable.", &labels, syncs);
+        let help = "Times that the log was opened again after an error of its files.";
+        to.add("log_reopenings_total", help, &labels, counters.log_reopenings);
+    }
+    if let Some(syncs) = &counters.view_syncs {
+        to.histogram("view_sync_duration_seconds", "Time in which a view saves its state.", &labels, syncs);
+        to.add("view_rebuilds_total", "Rebuilds of views whose data was damaged.", &labels, counters.view_rebuilds);
+        let help = "Size of the parts of transactions that are not committed.";
+        to.add("view_uncommitted_bytes", help, &labels, counters.uncommitted_bytes);
+    }
+    to.histogram("node_pause_duration_seconds", "Times for which the process has not run.", &labels, &counters.pauses);
+    for (other, packets) in &counters.links {
+        let labels = [&labels[..], &[("to", other.as_str())]].concat();
+        to.add("node_packets_sent_total", "Packets to the nodes of a datacenter.", &labels, packets.sent);
+        to.add("node_packets_lost_total", "Those of them that were lost.", &labels, packets.lost);
+    }
+    for kind in ailments::KINDS {
+        let count = ailments.iter().filter(|ailment| ailments::kind_of(ailment) == kind).count();
+        let labels = [&labels[..], &[("kind", kind)]].concat();
+        to.add("node_ailments", "Findings about the disks, the links or the process of the node.", &labels, count);
+    }
 }
 
 /// Adds what nodes report.

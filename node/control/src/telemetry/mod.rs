@@ -9,4 +9,6 @@ pub mod audit;
 pub mod calls;
 pub mod metrics;
 pub mod prometheus;
+pub mod stderr;
 pub mod traces;
+pub mod vitals;

@@ -46,6 +46,9 @@ pub struct State {
     /// This many reads fail.
     pub failing_reads: u64,
     pub capacity: Option<u64>,
+    /// The size that the disk reports.
+    pub total_bytes: u64,
+    pub opens_fail: bool,
     /// From which operation on how many operations fail because the disk is full.
     pub full: Option<(u64, u64)>,
 }

@@ -1,20 +1,19 @@
 //! Forwards queued proposals to the leader, over one stream for as long as it leads.
 
 use super::Appends;
-use super::queue::{Queue, Queued};
-use crate::consensus::group::{Group, Leader};
-use beam_remote::log::pipeline::Pipeline;
+use super::queue::Queued;
+use crate::consensus::group::Leader;
+use crate::consensus::stall;
+use beam_remote::log::pipeline::{Class, Pipeline};
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
 use beam_wire::message::log::{BODY_BYTES_MAX, LogAppend};
-use beam_wire::quic::Lane;
 use openraft::async_runtime::WatchReceiver;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 
 /// The size of a frame to the leader: with names and lengths it stays below 1 MiB.
 const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 64 * 1024;
-/// The bytes in flight to the leader: the bandwidth-delay product of 100 Mbit/s and 300 ms.
+/// The bytes of small entries in flight to the leader: the bandwidth-delay product of 100 Mbit/s and 300 ms.
 const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
 
 impl Appends {
@@ -24,21 +23,21 @@ impl Appends {
         let mut replaced = pin!(self.replaced(leader));
         let open = LogAppend { epoch: Some(self.readiness.epoch()?), forwarded: true };
         let opening = async {
-            let peer = self.network.peer(node, Lane::Calls).await?;
+            let peer = self.network.peer(node, self.class.lane()).await?;
             Pipeline::open(&self.group.env, &peer, open).await
         };
         let mut pipeline = tokio::select! { biased;
             runs = &mut replaced => return Ok(runs),
             pipeline = opening => pipeline?,
         };
-        self.queue.set_connected_to(Some(node.clone()));
-        let ended = self.feed(&mut pipeline, node, replaced).await;
+        self.line().set_connected_to(Some(node.clone()));
+        let ended = self.feed(&mut pipeline, leader, node, replaced).await;
         // A leader that hands over still answers the proposals that it has accepted.
         if ended.is_ok() && self.transfers.old_leader_answers() && pipeline.is_between_frames() {
-            let settling = settle(self.group.clone(), self.queue.clone(), leader, pipeline);
+            let settling = settle(self.clone(), leader, pipeline);
             self.group.env.tasks().serve("log.append.settle", settling).detach();
         } else {
-            self.queue.put_back(pipeline.into_unanswered().into_iter());
+            self.line().put_back(pipeline.into_unanswered().into_iter());
         }
         ended
     }
@@ -60,17 +59,27 @@ impl Appends {
     async fn feed(
         &self,
         pipeline: &mut Pipeline<Queued>,
+        leader: u64,
         node: &Name,
         mut replaced: Pin<&mut impl Future<Output = bool>>,
     ) -> Result<bool, CallError> {
         loop {
-            let (in_flight, bytes) = (!pipeline.is_empty(), pipeline.in_flight_bytes());
+            let in_flight = !pipeline.is_empty();
+            let has_room = match self.class {
+                Class::Small => pipeline.in_flight_bytes() < IN_FLIGHT_BYTES_MAX,
+                Class::Bulk => pipeline.has_room(),
+            };
+            let stalled = self.group.env.sleep_until(pipeline.heard() + stall::STALLED_AFTER);
             tokio::select! { biased;
                 runs = &mut replaced => return Ok(runs),
                 answered = pipeline.answered(), if in_flight => answered?,
-                _ = self.queue.filled(), if bytes < IN_FLIGHT_BYTES_MAX => {
+                () = stalled, if in_flight => {
+                    stall::report(&self.group, &self.network, leader, node);
+                    pipeline.set_heard();
+                }
+                _ = self.line().filled(), if has_room => {
                     self.refuse_forwarded(Some(node.clone()));
-                    let batch = self.queue.take(FRAME_BYTES_MAX);
+                    let batch = self.line().take(FRAME_BYTES_MAX);
                     if batch.is_empty() {
                         continue;
                     }
@@ -85,8 +94,8 @@ impl Appends {
 }
 
 /// Passes on the answers that the old leader still gives, until another leads. The rest returns to the queue.
-async fn settle(group: Group, queue: Arc<Queue>, leader: u64, mut pipeline: Pipeline<Queued>) {
-    let mut changes = group.raft.server_metrics();
+async fn settle(appends: Appends, leader: u64, mut pipeline: Pipeline<Queued>) {
+    let mut changes = appends.group.raft.server_metrics();
     let replaced = async {
         let same = |now: Option<u64>| now.is_none_or(|now| now == leader);
         while same(changes.borrow_and_update().current_leader) && changes.changed().await.is_ok() {}
@@ -96,5 +105,5 @@ async fn settle(group: Group, queue: Arc<Queue>, leader: u64, mut pipeline: Pipe
         () = answered => {}
         () = replaced => {}
     }
-    queue.put_back(pipeline.into_unanswered().into_iter());
+    appends.line().put_back(pipeline.into_unanswered().into_iter());
 }

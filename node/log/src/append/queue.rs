@@ -1,7 +1,7 @@
-//! The proposals that this node has accepted and not yet answered.
+//! The proposals that this node has accepted and not yet answered. Each class of entries waits in a [`Line`] of its own.
 
 use crate::error::LogCallError;
-use beam_remote::log::pipeline::InFlight;
+use beam_remote::log::pipeline::{Class, InFlight};
 use beam_wire::database::bare;
 use beam_wire::ids::{LogIndex, Name, Origin, Version};
 use beam_wire::message::log::{BODY_BYTES_MAX, Proposal};
@@ -21,6 +21,12 @@ pub(crate) struct Queue {
     /// [`Queue::chosen`] has seen every copy of the proposals from this sequence number on.
     seen_from: AtomicU64,
     waiting: Arc<Waiting>,
+    small: Line,
+    bulk: Line,
+}
+
+/// The proposals of one class that are not passed on yet.
+pub(super) struct Line {
     memory: Arc<Memory>,
     state: Mutex<State>,
     filled: Notify,
@@ -144,9 +150,15 @@ impl Drop for Reserved {
 impl Queue {
     /// `boot` is drawn at random at each start: it makes origins unique.
     pub fn new(boot: u64, bytes_max: usize) -> Self {
-        let memory = Arc::new(Memory { used_bytes: Mutex::new(0), limit_bytes: bytes_max });
         let (sequence, seen_from, waiting) = (AtomicU64::new(0), AtomicU64::new(0), Arc::default());
-        Self { boot, sequence, seen_from, waiting, memory, state: Mutex::default(), filled: Notify::new() }
+        Self { boot, sequence, seen_from, waiting, small: Line::new(bytes_max), bulk: Line::new(bytes_max) }
+    }
+
+    pub(super) fn line(&self, class: Class) -> &Line {
+        match class {
+            Class::Small => &self.small,
+            Class::Bulk => &self.bulk,
+        }
     }
 
     pub fn origin(&self, me: &Name) -> Origin {
@@ -181,13 +193,10 @@ impl Queue {
         self.seen_from.store(self.sequence.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn push(
         &self,
         me: &Name,
+        class: Class,
         mut proposal: Proposal,
         forwarded: bool,
         deadline: Instant,
@@ -196,7 +205,8 @@ impl Queue {
         if bare(&proposal.body).len() > BODY_BYTES_MAX {
             return Err(LogCallError::TooLarge { bytes });
         }
-        let reserved = self.memory.reserve(bytes + PROPOSAL_BYTES)?;
+        let line = self.line(class);
+        let reserved = line.memory.reserve(bytes + PROPOSAL_BYTES)?;
         let (bytes, number) = (reserved.bytes, self.next_number());
         if !forwarded || proposal.origin.is_none() {
             proposal.origin = Some(Origin { node: me.clone(), boot: self.boot, sequence: number });
@@ -204,9 +214,20 @@ impl Queue {
         let (sender, answer) = oneshot::channel();
         self.waiting.callers().insert(number, sender);
         let caller = Caller { waiting: self.waiting.clone(), number };
-        self.state().queued.push_back(Queued { proposal, forwarded, caller, reserved });
-        self.filled.notify_one();
+        line.state().queued.push_back(Queued { proposal, forwarded, caller, reserved });
+        line.filled.notify_one();
         Ok(PendingAnswer { answer, deadline, bytes })
+    }
+}
+
+impl Line {
+    fn new(limit_bytes: usize) -> Line {
+        let memory = Arc::new(Memory { used_bytes: Mutex::new(0), limit_bytes });
+        Line { memory, state: Mutex::default(), filled: Notify::new() }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns undecided proposals to the front of the queue.
@@ -293,7 +314,7 @@ mod tests {
         let push = |queue: &Queue, bytes: usize, forwarded: bool| {
             let origin = forwarded.then(|| Origin { node: name("log-or"), boot: 1, sequence: 7 });
             let proposal = Proposal { origin, body: Bytes::from(vec![0; bytes]) };
-            queue.push(&name("log-va"), proposal, forwarded, far())
+            queue.push(&name("log-va"), Class::Small, proposal, forwarded, far())
         };
         (Queue::new(9, bytes_max), push)
     }
@@ -322,19 +343,19 @@ mod tests {
     fn proposals_are_taken_in_order_up_to_a_limit_and_at_least_one() {
         let (queue, push) = queue(1 << 20);
         let _answers: Vec<_> = [100, 100, 5000, 100].map(|bytes| push(&queue, bytes, false).unwrap()).into();
-        assert_eq!(sequences(&queue.take(2 * (100 + PROPOSAL_BYTES))), [0, 1]);
-        assert_eq!(sequences(&queue.take(1000)), [2], "at least one");
-        assert_eq!(sequences(&queue.take(1000)), [3]);
-        assert_eq!(sequences(&queue.take(1000)), [0; 0]);
+        assert_eq!(sequences(&queue.small.take(2 * (100 + PROPOSAL_BYTES))), [0, 1]);
+        assert_eq!(sequences(&queue.small.take(1000)), [2], "at least one");
+        assert_eq!(sequences(&queue.small.take(1000)), [3]);
+        assert_eq!(sequences(&queue.small.take(1000)), [0; 0]);
     }
 
     #[test]
     fn returned_proposals_come_first_and_keep_their_origin() {
         let (queue, push) = queue(1 << 20);
         let _answers: Vec<_> = [1, 1, 1].map(|bytes| push(&queue, bytes, false).unwrap()).into();
-        let taken = queue.take(2 * (1 + PROPOSAL_BYTES));
-        queue.put_back(taken.into_iter());
-        assert_eq!(sequences(&queue.take(1 << 20)), [0, 1, 2]);
+        let taken = queue.small.take(2 * (1 + PROPOSAL_BYTES));
+        queue.small.put_back(taken.into_iter());
+        assert_eq!(sequences(&queue.small.take(1 << 20)), [0, 1, 2]);
     }
 
     #[test]
@@ -343,7 +364,7 @@ mod tests {
         let gone = push(&queue, 1, false).unwrap();
         let _here = push(&queue, 1, false).unwrap();
         drop(gone);
-        assert_eq!(sequences(&queue.take(1 << 20)), [1]);
+        assert_eq!(sequences(&queue.small.take(1 << 20)), [1]);
     }
 
     #[test]
@@ -353,7 +374,7 @@ mod tests {
         let _second = push(&queue, 50, false).unwrap();
         let full = push(&queue, 50, false).err().unwrap();
         assert_eq!(CallError::from(full).code, Code::Overloaded);
-        let taken = queue.take(1);
+        let taken = queue.small.take(1);
         assert!(push(&queue, 50, false).is_err(), "proposals in flight count");
         drop(taken);
         assert!(push(&queue, 50, false).is_ok());
@@ -364,7 +385,7 @@ mod tests {
         let (queue, push) = queue(1 << 20);
         let _own = push(&queue, 1, false).unwrap();
         let _others = push(&queue, 1, true).unwrap();
-        let taken = queue.take(1 << 20);
+        let taken = queue.small.take(1 << 20);
         assert_eq!(taken[0].proposal.origin, Some(Origin { node: name("log-va"), boot: 9, sequence: 0 }));
         assert_eq!(taken[1].proposal.origin, Some(Origin { node: name("log-or"), boot: 1, sequence: 7 }));
     }
@@ -375,7 +396,7 @@ mod tests {
         let mut before = push(&queue, 1, false).unwrap();
         queue.missed_entries();
         let mut after = push(&queue, 1, false).unwrap();
-        for queued in &queue.take(1 << 20) {
+        for queued in &queue.small.take(1 << 20) {
             queue.chosen(&me, queued.proposal.origin.as_ref().unwrap(), LogIndex(7));
         }
         assert!(before.answer.try_recv().is_err());

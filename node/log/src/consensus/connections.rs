@@ -12,7 +12,7 @@ use std::time::Duration;
 
 pub(crate) async fn run(group: Group, network: Network) {
     let mut changes = group.raft.server_metrics();
-    let mut kept: BTreeMap<Name, [Task; 2]> = BTreeMap::new();
+    let mut kept: BTreeMap<Name, [Task; 3]> = BTreeMap::new();
     loop {
         drop(changes.borrow_and_update());
         let topology = group.options.topology.as_ref().map(|topology| topology.changed_since(topology.version()));
@@ -23,7 +23,7 @@ pub(crate) async fn run(group: Group, network: Network) {
                 let connected = keep_connected(group.clone(), network.clone(), node.clone(), lane);
                 group.env.tasks().serve("log.connection", connected)
             };
-            kept.entry(node.clone()).or_insert_with(|| [Lane::Raft, QUICK].map(keep));
+            kept.entry(node.clone()).or_insert_with(|| [Lane::Raft, QUICK, Lane::Bulk].map(keep));
         }
         tokio::select! { biased;
             changed = changes.changed() => if changed.is_err() {

@@ -24,7 +24,10 @@ pub(crate) async fn run(group: Group, store: LogStore, leadership: Arc<Leadershi
         group.env.sleep(LOOK_EVERY).await;
         let hangs = store.hangs();
         match (std::mem::replace(&mut hung, hangs), warning(&store)) {
-            (false, Some(warning)) => tracing::warn!("{warning}"),
+            (false, Some(warning)) => {
+                tracing::warn!("{warning}");
+                leadership.fitness().note_hang(group.env.now());
+            }
             (true, None) => tracing::info!("the disk of the log writes again"),
             _ => {}
         }

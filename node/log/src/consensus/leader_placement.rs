@@ -6,16 +6,20 @@
 //!
 //! It moves by [transfer](super::transfer), not by election: the old leader chooses a voter that has caught up, and
 //! accepts no proposals until that voter leads. A voter that was lost as leader again and again must be healthy for
-//! longer before leadership returns to it ([`super::lost_leaders`]).
+//! longer before leadership returns to it ([`super::lost_leaders`]). The voter must also agree, after a [probe](super::link_probe) of its
+//! links.
 
 use super::full_disks::FullDisks;
 use super::group::Group;
 use super::leadership::Leadership;
+use super::link_probe::{Examination, examine};
 use super::lost_leaders::LostLeaders;
+use super::network::{Network, QUICK};
 use super::transfer::Transfers;
 use crate::recovery::superseded::Superseded;
 use crate::storage::store::LogStore;
 use crate::types::LAG_MAX;
+use beam_wire::error::Code;
 use beam_wire::ids::Name;
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
@@ -58,6 +62,13 @@ struct Rules<'a> {
     lost: &'a LostLeaders,
 }
 
+impl Rules<'_> {
+    /// Whether any other place is better than this one.
+    fn must_leave(&self) -> bool {
+        self.full || self.drained.contains(self.here) || self.witnesses.contains(self.here)
+    }
+}
+
 impl Placement {
     /// The voter to which the leader should hand over now, if any.
     fn choose(&mut self, now: Instant, rules: &Rules<'_>, others: &[Voter]) -> Option<u64> {
@@ -69,7 +80,9 @@ impl Placement {
         let may_lead = |voter: &&Voter| !rules.drained.contains(&voter.datacenter);
         let healthy = others.iter().filter(may_lead).filter_map(|v| Some((v, *self.healthy_since.get(&v.id)?)));
         let is_witness = |voter: &Voter| rules.witnesses.contains(&voter.datacenter);
-        let rank = |(voter, since): &(&Voter, Instant)| (is_witness(voter), !is_preferred(voter), *since, voter.id);
+        let rank = |(voter, since): &(&Voter, Instant)| {
+            (is_witness(voter), rules.lost.was_lost(voter.id, now), !is_preferred(voter), *since, voter.id)
+        };
         let chosen = if rules.full || rules.drained.contains(rules.here) {
             healthy.min_by_key(rank)
         } else if rules.witnesses.contains(rules.here) {
@@ -90,6 +103,7 @@ impl Placement {
 /// The dependencies of leader placement.
 pub(crate) struct LeaderPlacement {
     pub group: Group,
+    pub network: Network,
     pub store: LogStore,
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
@@ -130,12 +144,24 @@ impl LeaderPlacement {
             others.iter().filter(|voter| !voter.healthy).for_each(|voter| lost.unhealthy(voter.id, now));
             let rules = Rules { here, preferred, drained: &drained, witnesses, full, stable_for, lost: &lost };
             if let Some(to) = placement.choose(now, &rules, &others) {
+                if !rules.must_leave() && !self.agrees(to).await {
+                    placement.healthy_since.remove(&to);
+                    continue;
+                }
                 match self.transfers.transfer(to).await {
                     Ok(()) => placement = Placement::default(),
                     Err(e) => tracing::warn!("{e}"),
                 }
             }
         }
+    }
+
+    /// Whether a voter finds itself fit to take over, and this node still leads.
+    async fn agrees(&self, id: u64) -> bool {
+        let Some(voter) = self.group.other_voters().remove(&id) else { return false };
+        let answer = examine(&self.group, &self.network, (id, &voter), Examination::BeforeTransfer, QUICK).await;
+        // A voter of an earlier version knows no examination.
+        answer.unwrap_or_else(|error| error.code == Code::Invalid) && self.group.is_leader()
     }
 
     /// All voters except this leader.
@@ -159,10 +185,11 @@ impl LeaderPlacement {
     }
 }
 
-/// Whether this node does not stand for election, because its datacenter is drained or its disk hangs.
+/// Whether this node does not stand for election, because its datacenter is drained, its links are slow, or its disk hangs.
 pub(crate) fn abstains(group: &Group, store: &LogStore, leadership: &Leadership) -> bool {
     let is_drained = store.machine().course.drained.contains(&group.options.datacenter);
-    store.hangs() || is_drained && leadership.silence() < group.timers().election_max * ABSTAIN_LEASES
+    let is_unwanted = is_drained || leadership.fitness().has_bad_links(group.env.now());
+    store.hangs() || is_unwanted && leadership.silence() < group.timers().election_max * ABSTAIN_LEASES
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 //! itself.
 
 use super::answers::Answers;
+use super::fitness::Fitness;
 pub(crate) use super::pauses::Hearing;
 use super::pauses::Pauses;
 use crate::types::Vote;
@@ -26,6 +27,11 @@ pub(crate) struct Leadership {
     stepped_down: AtomicBool,
     /// Whether openraft waits for a disk that hangs.
     stuck: AtomicBool,
+    /// Whether it has stepped down for a [stall](super::stall).
+    resigned: AtomicBool,
+    /// Whether a follower has reported that its proposals get no answer.
+    complaint: AtomicBool,
+    fitness: Mutex<Fitness>,
 }
 
 impl Leadership {
@@ -42,6 +48,9 @@ impl Leadership {
             since: Mutex::default(),
             stepped_down: AtomicBool::new(false),
             stuck: AtomicBool::new(false),
+            resigned: AtomicBool::new(false),
+            complaint: AtomicBool::new(false),
+            fitness: Mutex::default(),
         }
     }
 
@@ -112,9 +121,27 @@ impl Leadership {
         self.since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`] and [`super::hung_disk`].
+    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`], [`super::hung_disk`] and [`super::stall`].
     pub fn has_stepped_down(&self) -> bool {
-        self.stepped_down.load(Ordering::Relaxed) || self.stuck.load(Ordering::Relaxed)
+        [&self.stepped_down, &self.stuck, &self.resigned].iter().any(|flag| flag.load(Ordering::Relaxed))
+    }
+
+    pub fn set_resigned(&self, resigned: bool) {
+        self.resigned.store(resigned, Ordering::Relaxed);
+    }
+
+    /// A follower's proposals get no answer.
+    pub fn hear_complaint(&self) {
+        self.complaint.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether that was reported since the last call.
+    pub fn take_complaint(&self) -> bool {
+        self.complaint.swap(false, Ordering::Relaxed)
+    }
+
+    pub fn fitness(&self) -> MutexGuard<'_, Fitness> {
+        self.fitness.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn set_stuck(&self, stuck: bool) {

@@ -37,6 +37,11 @@ impl LostLeaders {
         first * GROWTH.pow(self.count(id, now).saturating_sub(1))
     }
 
+    /// Whether a loss of a voter is still remembered.
+    pub fn was_lost(&self, id: u64, now: Instant) -> bool {
+        self.count(id, now) > 0
+    }
+
     fn count(&self, id: u64, now: Instant) -> u32 {
         let Some((count, since)) = self.losses.get(&id) else { return 0 };
         let forgotten = now.duration_since(*since).as_secs() / FORGOTTEN_AFTER.as_secs();

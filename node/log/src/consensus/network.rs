@@ -9,6 +9,7 @@
 //! ([`Search`]), and that it followed this leader a moment ago ([`Client::has_accepted`]).
 
 use super::envelope::{Misdirected, Receiver, check};
+use super::link_probe::Examination;
 use super::raft_clock;
 use super::search::Search;
 use super::succession::Missed;
@@ -84,6 +85,12 @@ pub enum HeartbeatBody {
     Lease { vote: Vote },
     /// The leader of this vote asks for a [`super::lease::Promise`], which is the answer.
     Promise { vote: Vote },
+    /// The sender's proposals get no answer from this leader ([`super::stall`]). The answer is empty.
+    Stalled,
+    /// Items follow that only fill the link, and so does the answer ([`super::link_probe`]).
+    Probe,
+    /// The receiver probes its own links. The answer is a `bool`: whether it would be a sound leader.
+    Examine(Examination),
 }
 
 /// The body of a [`RaftSnapshot`]. The [`Lineage`] of the log follows it, if the sender knows it.
@@ -113,6 +120,8 @@ struct Shared {
     refused: Mutex<BTreeMap<Name, Misdirected>>,
     /// Whether this node stands for election as the successor of a silent leader, and not because that hands over.
     succeeds: AtomicBool,
+    /// Whether this leader sends no entries and no heartbeats, so that the others replace it.
+    is_muted: AtomicBool,
     /// By Raft id, the voters that are asked for their vote now.
     asked: Mutex<BTreeMap<u64, Vote>>,
     /// By Raft id, the newest vote of each voter for this node, and where its log ended then.
@@ -145,6 +154,7 @@ impl Network {
             witness,
             refused,
             succeeds,
+            is_muted: AtomicBool::new(false),
             asked,
             voters,
             accepted,
@@ -224,6 +234,11 @@ impl Network {
     /// Says why this node will stand for election by transfer: because a leader is silent, or because it hands over.
     pub fn set_succeeds(&self, succeeds: bool) {
         self.shared.succeeds.store(succeeds, Ordering::SeqCst);
+    }
+
+    /// While this node is muted, openraft opens no stream to a member.
+    pub fn set_muted(&self, is_muted: bool) {
+        self.shared.is_muted.store(is_muted, Ordering::SeqCst);
     }
 
     fn asked(&self) -> MutexGuard<'_, BTreeMap<u64, Vote>> {
@@ -401,6 +416,9 @@ impl RaftNetworkV2<LogTypes> for Client {
         Box::pin(async move {
             // openraft backs off inside `input`: failing before a request is read from it would cause a busy loop.
             let Some(mut first) = input.next().await else { return Ok(stream::empty().boxed()) };
+            if self.network.shared.is_muted.load(Ordering::SeqCst) {
+                return Err(unreachable(CallError::elsewhere(Code::Unavailable, "this leader has stepped down")));
+            }
             if self.heartbeat {
                 let answer = self.ask_heartbeat(first, time_limit(&option)).await?;
                 return Ok(stream::iter([Ok(answer)]).boxed());

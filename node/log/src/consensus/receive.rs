@@ -4,8 +4,10 @@ use super::chosen::Flushed;
 use super::commits::Commits;
 use super::group::Group;
 use super::heartbeat::UNHEARD;
+use super::leader_placement::abstains;
 use super::leadership::Leadership;
 use super::lease::Promises;
+use super::link_probe::{self, Examination};
 use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody, encode};
 use super::read_index::position;
 use super::succession::Succession;
@@ -181,6 +183,38 @@ impl Receive {
             HeartbeatBody::Missed(report) => {
                 self.succession.hear(call.request.envelope.from_raft_id, report);
                 call.reply(&RaftBytes(bytes::Bytes::new())).await
+            }
+            HeartbeatBody::Stalled => {
+                self.leadership.hear_complaint();
+                call.reply(&RaftBytes(bytes::Bytes::new())).await
+            }
+            HeartbeatBody::Probe => Box::pin(link_probe::answer(call)).await,
+            HeartbeatBody::Examine(examination) => {
+                let is_sound = Box::pin(self.examine(examination, call.request.envelope.from_raft_id)).await;
+                call.reply(&encode(&is_sound)).await
+            }
+        }
+    }
+
+    /// Whether this voter would be a sound leader.
+    async fn examine(&self, examination: Examination, leader: u64) -> bool {
+        let Receive { group, store, network, leadership, .. } = self;
+        let probe = async |bytes, except| link_probe::reaches_majority(group, network, bytes, except).await.is_ok();
+        match examination {
+            Examination::InPlaceOfSender { bytes } => {
+                leadership.fitness().doubted_until = None;
+                if abstains(group, store, leadership) || store.is_full() {
+                    return false;
+                }
+                leadership.fitness().doubted_until =
+                    Some(group.env.now() + link_probe::time_limit(group) + link_probe::WITHIN);
+                let has_passed = probe(bytes, Some(leader)).await;
+                leadership.fitness().doubted_until.take_if(|_| has_passed);
+                has_passed
+            }
+            Examination::BeforeTransfer => {
+                let is_fit = leadership.fitness().may_take_over(group.env.now(), group.options.stable_for);
+                is_fit && probe(link_probe::BYTES_MIN, None).await
             }
         }
     }

@@ -6,6 +6,7 @@
 //! flapping, each state ends only with 1/8 of the reserve more space than it began with.
 
 use beam_disk::DiskSpace;
+use beam_wire::message::space::Room;
 
 /// What the free space of a disk allows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -42,6 +43,11 @@ impl SpaceStatus {
 /// The reserve in bytes: as configured, but at most 5 % of the disk.
 pub fn reserve(space: DiskSpace, reserve_bytes: u64) -> u64 {
     reserve_bytes.min(space.total_bytes / 20)
+}
+
+/// The room for inserts. Api nodes refuse them at one and a half times the reserve, so that the log still takes deletes and drops.
+pub fn room(space: DiskSpace, reserve_bytes: u64) -> Room {
+    Room { free_bytes: space.free_bytes, reserve_bytes: reserve(space, reserve_bytes) / 2 * 3 }
 }
 
 #[cfg(test)]

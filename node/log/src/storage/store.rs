@@ -109,6 +109,8 @@ impl LogStore {
             reserve_bytes: queue.reserve_file_bytes(),
             admitted_bytes: 0,
             busy_since: None,
+            usual_write_time: Duration::ZERO,
+            write_times: Default::default(),
             failure: None,
             scan_warning: None,
             truncated_elsewhere: None,
@@ -228,6 +230,16 @@ impl LogStore {
     pub fn busy_for(&self) -> Duration {
         let since = self.shared.state().busy_since;
         since.map_or(Duration::ZERO, |since| self.shared.env.now().duration_since(since))
+    }
+
+    /// How long the recent writes have taken.
+    pub fn usual_write_time(&self) -> Duration {
+        self.shared.state().usual_write_time
+    }
+
+    /// How long all writes have taken.
+    pub fn write_times(&self) -> beam_wire::message::metrics::Histogram {
+        self.shared.state().write_times.clone()
     }
 
     /// Whether a write has been waiting for the disk for a second or longer.

@@ -2,8 +2,10 @@
 //!
 //! The stream leaves a log node that does not respond or is cut off from the majority ([`super::contact`]), and returns to its own
 //! datacenter once a log node there responds: that is checked in the background.
+//!
+//! Bulk entries wait here while the window of their stream is full, and one whose caller has left meanwhile is never sent.
 
-use super::pipeline::{InFlight, Pipeline};
+use super::pipeline::{Class, InFlight, Pipeline};
 use super::round::Tried;
 use super::{BETWEEN_ROUNDS, RemoteLog, no_log_node, not_responding};
 use beam_wire::database::bare;
@@ -84,10 +86,10 @@ impl InFlight for Job {
 }
 
 impl Appender {
-    pub(super) fn new(log: RemoteLog) -> Self {
+    pub(super) fn new(log: RemoteLog, class: Class) -> Self {
         let (jobs, waiting) = mpsc::channel(APPENDS_WAITING_MAX);
         let (env, last_error) = (log.env.clone(), LastError::default());
-        let stream = Stream { log, waiting, unsent: VecDeque::new(), last_error: last_error.clone() };
+        let stream = Stream { log, class, waiting, unsent: VecDeque::new(), last_error: last_error.clone() };
         let task = env.tasks().serve("remote.appender", stream.run());
         Appender { env, jobs, last_error, _task: Arc::new(task) }
     }
@@ -120,6 +122,33 @@ impl Appender {
         self.within(deadline, appending).await
     }
 
+    /// As [`Appender::append_with_receipt`], for a body that may have to wait for its turn. From `patience` on, it fails as soon as a
+    /// log node has failed, and nothing was committed since.
+    pub async fn append_in_turn(
+        &self,
+        body: Bytes,
+        patience: Duration,
+        deadline: Instant,
+    ) -> Result<Receipt, CallError> {
+        let failure = async {
+            self.env.sleep(patience).await;
+            loop {
+                if let Some(error) = self.last_error() {
+                    return timed_out(Some(error));
+                }
+                self.env.sleep(SILENT_MAX).await;
+            }
+        };
+        tokio::select! { biased;
+            appended = self.append_with_receipt(body, deadline) => appended,
+            error = failure => Err(error),
+        }
+    }
+
+    fn last_error(&self) -> Option<CallError> {
+        self.last_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Queues a body, in order.
     async fn push(&self, body: Bytes) -> Result<oneshot::Receiver<Result<Receipt, CallError>>, CallError> {
         if bare(&body).len() > BODY_BYTES_MAX {
@@ -140,7 +169,7 @@ impl Appender {
     ) -> Result<T, CallError> {
         match self.env.timeout_at(deadline, appending).await {
             Ok(answer) => answer,
-            Err(_) => Err(timed_out(self.last_error.lock().unwrap_or_else(PoisonError::into_inner).clone())),
+            Err(_) => Err(timed_out(self.last_error())),
         }
     }
 }
@@ -169,6 +198,7 @@ fn stopping() -> CallError {
 /// The task of an [`Appender`].
 struct Stream {
     log: RemoteLog,
+    class: Class,
     waiting: mpsc::Receiver<Job>,
     /// To be sent, or sent again.
     unsent: VecDeque<Job>,
@@ -250,7 +280,7 @@ impl Stream {
     async fn append_at(&mut self, node: &NodeAddress) -> Result<Ended, CallError> {
         let mut replacement = self.log.replacement(node);
         let opening = async {
-            let peer = self.log.peer(node).await?;
+            let peer = self.log.peer_on(node, self.class.lane()).await?;
             Pipeline::open(&self.log.env, &peer, LogAppend { epoch: None, forwarded: false }).await
         };
         let mut pipeline = tokio::select! { biased;
@@ -273,7 +303,11 @@ impl Stream {
         let mut home = pin!(home_responds(self.log.clone()));
         let mut goes_home = None;
         loop {
-            if !self.unsent.is_empty() {
+            if self.class == Class::Bulk {
+                self.unsent.retain(|job| !job.done.is_closed());
+            }
+            let has_room = self.class == Class::Small || pipeline.has_room();
+            if !self.unsent.is_empty() && has_room && goes_home.is_none() {
                 pipeline.send(next_frame(&mut self.unsent)).await?;
                 continue;
             }

@@ -116,7 +116,11 @@ impl RemoteLog {
     }
 
     pub(super) async fn peer(&self, node: &NodeAddress) -> Result<Peer, CallError> {
-        let dialled = self.env.timeout(DIAL_TIMEOUT, self.peers.peer(&node.target(), Lane::Calls)).await;
+        self.peer_on(node, Lane::Calls).await
+    }
+
+    pub(super) async fn peer_on(&self, node: &NodeAddress, lane: Lane) -> Result<Peer, CallError> {
+        let dialled = self.env.timeout(DIAL_TIMEOUT, self.peers.peer(&node.target(), lane)).await;
         let peer = dialled.unwrap_or_else(|_| Err(not_responding(node)));
         if peer.is_err() {
             self.eject(&node.node);

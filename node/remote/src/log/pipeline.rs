@@ -1,7 +1,7 @@
 //! Appends to one log node over one stream: batches go out without waiting for answers, and the answers arrive in the
 //! same order.
 //!
-//! The caller limits what is in flight. When the stream breaks, the outcome of unanswered proposals is not known:
+//! The caller limits what is in flight, for bulk entries by [`Pipeline::has_room`]. When the stream breaks, the outcome of unanswered proposals is not known:
 //! the caller gets them back ([`Pipeline::into_unanswered`]) and sends them again, to this node or another. So
 //! appends are at least once.
 
@@ -9,10 +9,43 @@ use beam_wire::env::Env;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{LogIndex, Version};
 use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals};
-use beam_wire::quic::{CallOptions, ItemWriter, Peer, ReplyReader};
+use beam_wire::probe::{Bug, is_planted};
+use beam_wire::quic::{CallOptions, ItemWriter, Lane, Peer, ReplyReader};
+use beam_wire::resilience::Window;
 use std::collections::VecDeque;
 use std::pin::pin;
+use std::time::Duration;
 use tokio::time::Instant;
+
+/// The window of a stream has the bytes that commit within this time. An entry may cross two slow links on its way, and both should
+/// stay busy. What is sent cannot be taken back, so the rest waits where its caller can still cancel it.
+const HORIZON: Duration = Duration::from_millis(1500);
+/// Its first size: three of the largest entries.
+const FIRST_WINDOW_BYTES: usize = 2 << 20;
+
+/// The two kinds of entries. Each has its own streams, connections and queues, so that small entries pass large ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Class {
+    /// They are appended as they come.
+    Small,
+    /// They wait until the log has room in its window. One that is in the log already is not appended again.
+    Bulk,
+}
+
+impl Class {
+    /// The lane of its streams, by which a log node recognizes the class.
+    pub fn lane(self) -> Lane {
+        match self {
+            Class::Small => Lane::Calls,
+            Class::Bulk => Lane::Bulk,
+        }
+    }
+
+    /// The class of a stream on a lane.
+    pub fn of(lane: Lane) -> Class {
+        if lane == Lane::Bulk && !is_planted(Bug::BulkUnpaced) { Class::Bulk } else { Class::Small }
+    }
+}
 
 /// A proposal that was sent, or will be, and has no answer yet.
 pub trait InFlight {
@@ -34,7 +67,11 @@ struct Unanswered<P> {
     env: Env,
     replies: ReplyReader<LogAppendMarked>,
     proposals: VecDeque<P>,
+    /// For each of them, when it was sent, and the bytes in flight up to and including its own.
+    sent: VecDeque<(Instant, usize)>,
     bytes: usize,
+    window: Window,
+    opened: Instant,
     /// When the node last answered; or, after a pause, when it was sent the first proposal.
     heard: Instant,
 }
@@ -42,8 +79,16 @@ struct Unanswered<P> {
 impl<P: InFlight> Pipeline<P> {
     pub async fn open(env: &Env, peer: &Peer, append: LogAppend) -> Result<Self, CallError> {
         let (items, replies) = peer.call(&LogAppendMarked { append }, CallOptions::default()).await?.split();
-        let (env, heard) = (env.clone(), env.now());
-        let unanswered = Unanswered { env, replies, proposals: VecDeque::new(), bytes: 0, heard };
+        let unanswered = Unanswered {
+            env: env.clone(),
+            replies,
+            proposals: VecDeque::new(),
+            sent: VecDeque::new(),
+            bytes: 0,
+            window: Window::new(FIRST_WINDOW_BYTES),
+            opened: env.now(),
+            heard: env.now(),
+        };
         Ok(Self { items, sending: false, unanswered })
     }
 
@@ -52,10 +97,12 @@ impl<P: InFlight> Pipeline<P> {
     pub async fn send(&mut self, batch: Vec<P>) -> Result<(), CallError> {
         let Self { items, sending, unanswered } = self;
         let frame = Proposals { proposals: batch.iter().map(P::proposal).collect() };
+        let now = unanswered.env.now();
         if unanswered.proposals.is_empty() {
-            unanswered.heard = unanswered.env.now();
+            unanswered.heard = now;
         }
         unanswered.bytes += batch.iter().map(P::bytes).sum::<usize>();
+        unanswered.sent.extend(std::iter::repeat_n((now, unanswered.bytes), batch.len()));
         unanswered.proposals.extend(batch);
         *sending = true;
         let mut sent = pin!(items.send(&frame));
@@ -94,6 +141,12 @@ impl<P: InFlight> Pipeline<P> {
         self.unanswered.bytes
     }
 
+    /// Whether more bulk entries would commit soon.
+    pub fn has_room(&self) -> bool {
+        let Unanswered { env, bytes, window, opened, .. } = &self.unanswered;
+        *bytes < window.bytes(env.now() - *opened) || is_planted(Bug::BulkUnpaced)
+    }
+
     /// Whether no frame was cut off, so that all unanswered proposals may still be answered.
     pub fn is_between_frames(&self) -> bool {
         !self.sending
@@ -130,6 +183,8 @@ impl<P: InFlight> Unanswered<P> {
                 ));
             };
             self.bytes -= proposal.bytes();
+            let (sent, ahead_bytes) = self.sent.pop_front().expect("each proposal has its time");
+            self.window.answered(ahead_bytes, self.heard - sent, HORIZON, self.heard - self.opened);
             proposal.committed(Version { epoch, index }, newest_mark.min(index));
         }
         Ok(())

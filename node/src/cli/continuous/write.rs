@@ -67,7 +67,7 @@ async fn follow(env: &Env, source: &Source<RemoteViews>, bucket: &Bucket, option
     // A wrong URL, key or credential is an error at the start, and only a warning later.
     Catalog::load(env, bucket).await?;
     let mut signals = StopSignals::listen()?;
-    let _watchdog = service::watchdog(env);
+    let _watchdog = service::watchdog(env, Default::default());
     note(format_args!("beam: backing up {} to {}. `beam status` shows how far", source.cluster, bucket.url()));
     service::ready();
     tokio::select! { biased;

@@ -30,6 +30,9 @@ enum Command {
     Create {
         /// 1 to 128 letters, digits, `_`, `.` and `-`, beginning with a letter or a digit
         name: DatabaseName,
+        /// Refuse inserts when one replica of its facts has this size, such as 20GiB. `beam config set quota` changes it
+        #[arg(long, value_name = "SIZE", value_parser = super::size::parse)]
+        quota: Option<u64>,
         #[command(flatten)]
         report: Report,
         #[command(flatten)]
@@ -80,8 +83,8 @@ impl Consent {
 pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         match args.command {
-            Command::Create { name, report, connection } => {
-                connection.with_client(async |client| create(client, &name, report).await).await
+            Command::Create { name, quota, report, connection } => {
+                connection.with_client(async |client| create(client, &name, quota, report).await).await
             }
             Command::List { dropped, report, connection } => {
                 connection.with_client(async |client| list(client, dropped, report).await).await
@@ -94,8 +97,14 @@ pub fn run(args: Args) -> Result<()> {
     })
 }
 
-async fn create(client: &Client, name: &DatabaseName, report: Report) -> Result<()> {
+async fn create(client: &Client, name: &DatabaseName, quota: Option<u64>, report: Report) -> Result<()> {
     let version = client.create_database(name.as_str()).await?;
+    if quota.is_some() {
+        let set = client.database(name.as_str()).set_quota(quota).await;
+        let remedy =
+            format!("`{name}` was created without its quota: run `beam config set quota SIZE --database {name}`");
+        anyhow::Context::context(set, remedy)?;
+    }
     report.line(format_args!("created the database `{name}` at version {version}"));
     eprintln!("to use it, give commands --database {name}, or set BEAM_DATABASE={name}");
     report.document(json!({ "created": name.as_str(), "committed": version.to_string() }));

@@ -8,13 +8,14 @@ use crate::node::{Node, NotReady};
 use anyhow::{Context, Result};
 use beam_control::health::Restoring;
 use beam_control::telemetry::audit::Audit;
-use beam_control::telemetry::metrics;
 use beam_control::telemetry::prometheus::Exposition;
+use beam_control::telemetry::{metrics, stderr};
 use beam_gateway::scrape::{self, Source};
 use beam_gateway::server::Server;
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::api::NodeStatus;
 use beam_wire::message::metrics::NodeMetricsReply;
+use beam_wire::message::vitals::Vitals;
 use beam_wire::topology::Node as TopologyNode;
 use beam_wire::{CallError, Name};
 use futures::future::{BoxFuture, FutureExt};
@@ -41,6 +42,8 @@ struct Probes {
     metrics: Box<dyn Fn() -> BoxFuture<'static, Result<NodeMetricsReply, CallError>> + Send + Sync>,
     restoring: Box<dyn Fn() -> Option<Restoring> + Send + Sync>,
     readiness: Box<dyn Fn() -> Result<(), NotReady> + Send + Sync>,
+    vitals: Box<dyn Fn() -> Option<Vitals> + Send + Sync>,
+    needs_restart: Arc<Watched<Option<String>>>,
 }
 
 impl Monitoring {
@@ -68,11 +71,13 @@ impl Monitoring {
     }
 
     /// Reports on this node from now on.
-    pub fn attach(&self, node: &Node) {
+    pub fn attach(&self, node: &Node, needs_restart: Arc<Watched<Option<String>>>) {
         let probes = Probes {
             metrics: Box::new(node.metrics()),
             restoring: Box::new(node.restoring()),
             readiness: Box::new(node.readiness()),
+            vitals: Box::new(node.vitals()),
+            needs_restart,
         };
         self.reports.current.update(|current| *current = Ok(Arc::new(probes)));
     }
@@ -93,6 +98,7 @@ impl Source for Reports {
                     if let Some(state) = (probes.restoring)() {
                         metrics::of_restore(&mut exposition, &datacenter, &node, &state);
                     }
+                    (probes.vitals)().iter().for_each(|vitals| metrics::of_vitals(&mut exposition, vitals));
                     (probes.metrics)().await.map_err(|error| error.message)
                 }
                 Err(why) => Err(why.to_string()),
@@ -101,6 +107,7 @@ impl Source for Reports {
             if let Some(audit) = &self.audit {
                 metrics::of_audit(&mut exposition, audit.lost_lines());
             }
+            metrics::of_stderr(&mut exposition, stderr::lost_lines());
             exposition.to_string()
         };
         text.boxed()
@@ -108,5 +115,10 @@ impl Source for Reports {
 
     fn readiness(&self) -> Result<(), String> {
         self.current.read(Clone::clone).and_then(|probes| (probes.readiness)()).map_err(|why| why.to_string())
+    }
+
+    fn liveness(&self) -> Result<(), String> {
+        let why = self.current.read(Clone::clone).ok().and_then(|probes| probes.needs_restart.read(Clone::clone));
+        why.map_or(Ok(()), |why| Err(format!("the node must be restarted: {why}")))
     }
 }

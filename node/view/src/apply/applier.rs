@@ -13,7 +13,7 @@ use super::sift::sift;
 use super::terms::TermWriter;
 use super::writes::Transactions;
 use crate::integrity::load_checksums;
-use crate::lookup::SharedState;
+use crate::lookup::{SharedState, UncommittedParts};
 use crate::storage::checksums::{ChecksumChanges, ChecksumRanges, Checksums, ChecksumsAt};
 use crate::storage::{Batch, Clear, Progress, Snapshot, StorageError, Store, Unsettled};
 use crate::verdicts::outcomes::Outcome;
@@ -56,6 +56,9 @@ pub struct ApplyOptions {
 /// The default interval between verdict checkpoints. A restart judges at most this many entries again, which takes
 /// seconds.
 pub const CHECKPOINT_INDEXES: u64 = 65_536;
+
+/// The most uncommitted transactions that a view reports. Others follow when these are committed or released.
+const UNCOMMITTED_MAX: usize = 1024;
 
 /// The state of a view after a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -143,6 +146,7 @@ impl Applier {
         };
         applier.store.databases().into_iter().for_each(|database| applier.note_growth(database));
         applier.share_history();
+        applier.share_uncommitted();
         Ok(applier)
     }
 
@@ -222,6 +226,7 @@ impl Applier {
         }
         self.drafts.retain(|owner| self.verdicts.staged().has(owner));
         self.share_history();
+        self.share_uncommitted();
         Ok(())
     }
 
@@ -351,6 +356,7 @@ impl Applier {
     pub(super) fn is_checkpoint_due(&self) -> bool {
         let first = self.checkpoint == LogIndex(0) && self.verdicts.rules().is_some();
         first
+            || self.verdicts.staged().has_dropped()
             || self.verdicts.judged().0 - self.checkpoint.0 >= self.options.checkpoint_indexes
             || checkpoint::is_due(&self.verdicts, self.unsaved_bytes)
     }
@@ -441,6 +447,17 @@ impl Applier {
     pub(super) fn update_checksums(&mut self) {
         let (changes, settled) = (std::mem::take(&mut self.changes), self.unsettled.is_empty());
         self.shared.checksums().add(changes, self.progress.applied, self.verdicts.judged(), settled);
+    }
+
+    /// Shares which transactions have parts, and how much more space their commits will take.
+    fn share_uncommitted(&self) {
+        let staged = self.verdicts.staged();
+        let transactions = Vec::from_iter(staged.transactions().take(UNCOMMITTED_MAX).map(|(_, found)| *found));
+        let all_bytes: u64 = transactions.iter().map(|transaction| transaction.bytes).sum();
+        // A commit fetches the parts that are not stored, and writes the segments that are not drafted.
+        let needed_bytes =
+            all_bytes.saturating_sub(staged.stored_bytes()) + all_bytes.saturating_sub(self.drafts.bytes());
+        *self.shared.uncommitted() = UncommittedParts { transactions, needed_bytes };
     }
 
     /// Shares the write history with readers once it covers all applied entries.

@@ -98,6 +98,7 @@ impl Lifecycle {
         match pace.after_failure(entries) {
             Pace::Halted => {
                 tracing::error!("this view writes nothing more until it is restarted: {why}");
+                self.status.vitals().halted = Some(why.to_string());
                 self.resume(Pace::Halted).await
             }
             Pace::StopBefore(index) => self.stop_before(index, why.to_string()).await,

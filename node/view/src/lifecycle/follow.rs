@@ -64,6 +64,7 @@ pub async fn follow(
         );
         applier.set_pace(pace);
     }
+    status.vitals().saving_since = None;
     let applied_at_start = applier.applied().progress.applied;
     let mut queue = Queue::new(applier.next(), &store, env.now());
     let pace = applier.pace().clone();
@@ -178,8 +179,7 @@ pub async fn follow(
                 let is_due = unsaved_ticks >= store.saving_effort().min(UNSAVED_TICKS_MAX);
                 if saving.is_none() && is_due && (store.has_unsaved() || status.reply().durable < store.durable()) {
                     unsaved_ticks = 0;
-                    let (env, store) = (env.clone(), store.clone());
-                    saving = Some(Box::pin(async move { env.blocking(move || store.persist()).await }));
+                    saving = Some(Box::pin(save(env.clone(), store.clone(), status.clone())));
                 }
             }
         }
@@ -197,6 +197,18 @@ pub async fn follow(
         return Err(later);
     }
     Err(error)
+}
+
+/// Saves what is applied, and notes how long that takes.
+async fn save(env: Env, store: Store, status: Arc<SharedStatus>) -> Result<LogIndex, StorageError> {
+    let began = env.now();
+    status.vitals().saving_since = Some(began);
+    let saved = env.blocking(move || store.persist()).await;
+
+    let mut vitals = status.vitals();
+    vitals.saving_since = None;
+    vitals.saves.record(env.now() - began);
+    saved
 }
 
 fn log_disk_space(is_full: bool, next: LogIndex) {

@@ -8,6 +8,7 @@ use crate::error::{ViewError, caught};
 use crate::maintenance::erase::finish_erasures;
 use crate::maintenance::merge::merge_regularly;
 use crate::maintenance::prune::prune_regularly;
+use crate::maintenance::space::free_when_short;
 use crate::maintenance::verify::scan_regularly;
 use crate::serve::service::{CurrentService, ViewService};
 use crate::status::SharedStatus;
@@ -33,6 +34,7 @@ pub struct Instance {
     _pruning: Task,
     _merging: Task,
     _erasing: Task,
+    _freeing: Task,
 }
 
 impl Instance {
@@ -89,6 +91,7 @@ impl Instance {
         let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone(), history_bytes));
         let merging = env.tasks().serve("view.merge", merge_regularly(env.clone(), service.clone()));
         let erasing = env.tasks().serve("view.erase", finish_erasures(env.clone(), service.clone()));
+        let freeing = env.tasks().serve("view.free", free_when_short(env.clone(), service.clone()));
         let following = Mutex::new(Some(following));
         Ok(Arc::new(Instance {
             env: env.clone(),
@@ -99,6 +102,7 @@ impl Instance {
             _pruning: pruning,
             _merging: merging,
             _erasing: erasing,
+            _freeing: freeing,
         }))
     }
 

@@ -44,8 +44,10 @@ pub struct ViewOptions {
     /// The maximum number of concurrent calls, including those that wait for entries to be applied. More are refused:
     /// clients have other replicas.
     pub calls_max: u32,
-    /// Small requests may be read without a thread of their own. A slow disk then delays other tasks of the node.
+    /// Small requests may be read without a thread of their own.
     pub reads_inline: bool,
+    /// The memory of its queries, which it may share with other roles.
+    pub pool: beam_engine::Pool,
     /// How often it reads all of its data and compares it with what it has applied.
     pub scan_every: Option<Duration>,
     /// The queries that its node refuses and runs.
@@ -82,6 +84,7 @@ impl ViewOptions {
             copy_bytes_per_second: Some(COPY_BYTES_PER_SECOND),
             calls_max: CALLS_MAX,
             reads_inline: false,
+            pool: Default::default(),
             scan_every: Some(SCAN_EVERY),
             guard: Guard::default(),
         }

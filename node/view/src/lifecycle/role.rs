@@ -11,15 +11,17 @@ use crate::error::ViewError;
 use crate::serve;
 use crate::status::{WATCH_EVERY, WATCH_PAUSE};
 use crate::storage::{OpenError, StorageError, Store};
+use crate::vitals::ViewVitals;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::message::Kind;
+use beam_wire::message::space::{Room, ViewSpace};
 use beam_wire::message::view::{
     self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblems, ViewProblemsReply,
     ViewRules, ViewRulesReply, ViewSave, ViewState,
 };
 use beam_wire::quic::{Handle, Incoming};
-use beam_wire::{CallError, Code, LogIndex};
+use beam_wire::{CallError, Code, DatabaseId, LogIndex};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, select_all};
 use std::collections::BTreeMap;
@@ -52,6 +54,7 @@ pub struct ViewRole {
     instances: Watched<Instances>,
     /// Why the list of views cannot be read. The node then has none.
     unreadable: Option<String>,
+    measuring: Arc<tokio::sync::Mutex<()>>,
 }
 
 type Instances = BTreeMap<u64, Arc<Instance>>;
@@ -90,6 +93,7 @@ impl ViewRole {
             holdings: tokio::sync::Mutex::new(holdings.clone()),
             instances: Watched::default(),
             unreadable,
+            measuring: Arc::default(),
         });
         if let Some(why) = &role.unreadable {
             tracing::error!("this node runs without its views: {why}");
@@ -231,6 +235,33 @@ impl ViewRole {
         }
         let free_bytes = if sizes { self.options.free_bytes() } else { None };
         ViewInstancesReply { instances, topology: self.planned(), free_bytes }
+    }
+
+    /// The room on its disk, and what its views hold. One call at a time waits for the disk.
+    pub async fn space(&self, database: Option<DatabaseId>) -> (Option<Room>, Vec<ViewSpace>) {
+        let turn = self.measuring.clone().lock_owned().await;
+        let services = Vec::from_iter(self.instances().values().filter_map(|instance| instance.service()));
+        let measure = move || {
+            let _turn = turn;
+            let room = services.iter().filter_map(|service| service.room()).max_by_key(|room| room.reserve_bytes);
+            (room, services.iter().map(|service| service.space(database)).collect())
+        };
+        self.env.blocking(measure).await
+    }
+
+    /// What its views have observed of their disk.
+    pub fn vitals(&self) -> ViewVitals {
+        let of_views = self.instances().into_values().map(|instance| instance.shared_status().vitals().clone());
+        of_views.fold(ViewVitals::default(), ViewVitals::with)
+    }
+
+    /// Why the node must be restarted, if that is all that its views need.
+    pub async fn needs_restart(&self) -> Option<String> {
+        let directory = self.options.directory.clone();
+        if self.unreadable.is_some() && self.env.blocking(move || Holdings::load(&directory).is_ok()).await {
+            return Some("the list of its views could not be read at the start, and can be now".into());
+        }
+        self.vitals().halted.map(|why| format!("a view writes nothing more: {why}"))
     }
 
     /// What keeps its views from applying the log.

@@ -186,6 +186,7 @@ impl Lifecycle {
     /// their disks first.
     async fn wait_for_rebuild(&self, why: Arc<ViewError>, scan: bool) -> RebuildSource {
         reached(Branch::ViewDamaged);
+        self.status.vitals().rebuilds += 1;
         tracing::error!("this view stops answering, to be rebuilt: {why}");
         self.service.replace(None);
         self.status.set_damaged(why);

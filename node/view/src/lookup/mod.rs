@@ -19,6 +19,6 @@ mod version;
 
 pub use changes::{DifferenceLookup, EffectLookup};
 pub use facts::{Lookup, Request, Slice};
-pub use shared::SharedState;
+pub use shared::{SharedState, UncommittedParts};
 pub use terms::{TermLookup, read_term};
 pub use version::{At, LookupError, check_version, facts_at};

@@ -5,6 +5,7 @@ use crate::storage::checksums::Checksums;
 use crate::verdicts::outcomes::Outcomes;
 use crate::verdicts::{Timeline, WriteHistory};
 use beam_wire::database::Erasure;
+use beam_wire::message::space::Uncommitted;
 use beam_wire::{DatabaseId, LogIndex};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -25,6 +26,16 @@ pub struct SharedState {
     /// The same for single databases, until the applier has taken it.
     given_up_in: Mutex<BTreeMap<DatabaseId, LogIndex>>,
     are_checksums_wanted: AtomicBool,
+    uncommitted: Mutex<UncommittedParts>,
+}
+
+/// The transactions that have parts and are not committed.
+#[derive(Clone, Default)]
+pub struct UncommittedParts {
+    /// The oldest of them.
+    pub transactions: Vec<Uncommitted>,
+    /// The disk space that their commits will take, beyond what they have now.
+    pub needed_bytes: u64,
 }
 
 const POISONED: &str = "no holder of this lock panics";
@@ -42,7 +53,13 @@ impl SharedState {
             given_up_before: AtomicU64::new(0),
             given_up_in: Mutex::default(),
             are_checksums_wanted: AtomicBool::new(false),
+            uncommitted: Mutex::default(),
         }
+    }
+
+    /// The transactions that have parts.
+    pub fn uncommitted(&self) -> MutexGuard<'_, UncommittedParts> {
+        self.uncommitted.lock().expect(POISONED)
     }
 
     /// The outcomes of recent entries.

@@ -3,4 +3,5 @@
 pub(crate) mod erase;
 pub(crate) mod merge;
 pub(crate) mod prune;
+pub(crate) mod space;
 pub(crate) mod verify;

@@ -61,16 +61,16 @@ pub async fn prune_to(service: &ViewService, history_bytes: u64) -> Result<Durat
 }
 
 /// How the history of a view would be shortened next.
-struct Shortening {
+pub(super) struct Shortening {
     /// The size of the deleted facts of all databases.
-    bytes: u64,
-    of: Erasure,
+    pub bytes: u64,
+    pub of: Erasure,
     oldest: LogIndex,
 }
 
 impl Shortening {
     /// None if no database has deleted facts that it could give up.
-    fn of(snapshot: &Snapshot) -> Option<Shortening> {
+    pub fn of(snapshot: &Snapshot) -> Option<Shortening> {
         let applied = snapshot.progress().applied;
         let all =
             Vec::from_iter(snapshot.of_all().map(|own| (own.past_bytes(), own.database(), own.progress().oldest)));

@@ -152,7 +152,7 @@ impl<'a> Lists<'a> {
         if bytes > bytes_max || rows > ROWS_MAX || !self.is_worth_scan(rows, keys) {
             return Ok(None);
         }
-        let live_bytes_max = (LIVE_FACTOR * bytes_max).max(MEMORY_BYTES);
+        let live_bytes_max = (LIVE_FACTOR * bytes_max).max(MEMORY_BYTES.min(service.store.cache_bytes() as usize));
         let Some(memory) = service.lists.reserve(MAKING_FACTOR * bytes, live_bytes_max) else { return Ok(None) };
 
         let leaves_few = |layers: &usize| by_layer[*layers..].iter().sum::<u64>() <= uncovered_max(rows);

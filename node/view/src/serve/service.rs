@@ -97,7 +97,7 @@ impl ViewService {
             held,
             scan,
             leases: Leases::default(),
-            pool: Pool::default(),
+            pool: options.pool.clone(),
             statistics: Statistics::default(),
             counts: Counts::default(),
             lists: LiveLists::default(),

@@ -13,7 +13,7 @@ use super::merge_policy::{Candidate, Candidates, tail};
 use super::released::Converted;
 use super::state::State;
 use super::store::{Store, lock};
-use crate::disk_space::Reserve;
+use crate::disk_space::{Reserve, SEGMENT_ONE_IN};
 use beam_segments::{MERGE_BYTES_PER_ID, Tombstones};
 use beam_wire::LogIndex;
 use beam_wire::env::Size;
@@ -254,11 +254,14 @@ impl Store {
                 state.deletions(layer, layer.main_order()).lifetimes().deleted[1] > state.progress.written().0;
             let has_many =
                 deleted > 0 && deleted * WORN_ONE_IN >= layer.facts() || layer.clears.named.len() > CLEARS_MAX;
-            Candidate { size: layer.size(), ids: layer.segment().ids().into(), is_worn: is_read && has_many }
+            let (ids, bytes) = (layer.segment().ids().into(), layer.segment().bytes());
+            Candidate { size: layer.size(), ids, bytes, is_worn: is_read && has_many }
         };
         let ids_max =
             self.sizes().limit(Size::MergedIds, (self.options.cache_bytes / MERGE_BYTES_PER_ID) as usize) as u64;
-        Candidates { layers: layers.iter().map(candidate).collect(), ids_max }
+        let space = self.options.disks.space(&self.directory);
+        let bytes_max = space.map_or(u64::MAX, |space| space.total_bytes / SEGMENT_ONE_IN);
+        Candidates { layers: layers.iter().map(candidate).collect(), ids_max, bytes_max }
     }
 
     fn layer_job(

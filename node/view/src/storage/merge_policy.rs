@@ -10,6 +10,7 @@
 //! - When little was written for 3 s, any layer is merged with all smaller ones if these amount to an eighth of it.
 //! - Every ten minutes, or after 20 times the duration of the last such pass, the layers with versions that the history
 //!   has passed are rewritten.
+//! - No merge of several layers has more than an eighth of the disk's size as its input.
 
 use std::ops::Range;
 
@@ -39,6 +40,7 @@ pub(super) fn tail(sizes: &[u64]) -> Option<usize> {
 pub(super) struct Candidate {
     pub size: u64,
     pub ids: u64,
+    pub bytes: u64,
     /// So many of its live rows are deleted that they slow readers down.
     pub is_worn: bool,
 }
@@ -48,6 +50,8 @@ pub(super) struct Candidates {
     pub layers: Vec<Candidate>,
     /// The most ids that several inputs of a merge may have together.
     pub ids_max: u64,
+    /// The same for their bytes.
+    pub bytes_max: u64,
 }
 
 impl Candidates {
@@ -55,7 +59,9 @@ impl Candidates {
     pub fn small(&self, below: u64) -> Option<Range<usize>> {
         let first = self.layers.partition_point(|layer| layer.size >= below);
         let sizes: Vec<u64> = self.layers[first..].iter().map(|layer| layer.size).collect();
-        Some(first + tail(&sizes)?..self.layers.len())
+        let fits = |first: &usize| self.layers[*first..].iter().map(|layer| layer.bytes).sum::<u64>() <= self.bytes_max;
+        let first = (first + tail(&sizes)?..self.layers.len() - 1).find(fits)?;
+        Some(first..self.layers.len())
     }
 
     /// The merge of similar layers that costs least for each layer that it removes.
@@ -89,8 +95,12 @@ impl Candidates {
     /// The possible merges that begin with a layer, shortest first.
     fn from(&self, first: usize) -> impl Iterator<Item = Range<usize>> {
         let ranges = (first + 1..=self.layers.len().min(first + INPUTS_MAX)).map(move |end| first..end);
-        let ids = |inputs: &Range<usize>| self.layers[inputs.clone()].iter().map(|layer| layer.ids).sum::<u64>();
-        ranges.take_while(move |inputs| inputs.len() == 1 || ids(inputs) <= self.ids_max)
+        let sum =
+            |inputs: &Range<usize>, of: fn(&Candidate) -> u64| self.layers[inputs.clone()].iter().map(of).sum::<u64>();
+        let fits = move |inputs: &Range<usize>| {
+            sum(inputs, |layer| layer.ids) <= self.ids_max && sum(inputs, |layer| layer.bytes) <= self.bytes_max
+        };
+        ranges.take_while(move |inputs| inputs.len() == 1 || fits(inputs))
     }
 
     fn size(&self, inputs: &Range<usize>) -> u64 {
@@ -103,8 +113,8 @@ mod tests {
     use super::*;
 
     fn of(sizes: &[u64]) -> Candidates {
-        let layer = |size: &u64| Candidate { size: *size, ids: *size, is_worn: false };
-        Candidates { layers: sizes.iter().map(layer).collect(), ids_max: u64::MAX }
+        let layer = |size: &u64| Candidate { size: *size, ids: *size, bytes: *size, is_worn: false };
+        Candidates { layers: sizes.iter().map(layer).collect(), ids_max: u64::MAX, bytes_max: u64::MAX }
     }
 
     #[test]
@@ -114,6 +124,8 @@ mod tests {
         assert_eq!(six.similar(), Some(1..7));
         six.ids_max = 59;
         assert_eq!(six.similar(), None);
+        (six.ids_max, six.bytes_max) = (u64::MAX, 59);
+        assert_eq!((six.similar(), six.small(100)), (None, Some(2..7)));
     }
 
     #[test]

@@ -219,6 +219,23 @@ impl Store {
         reserve.is_left_at(&*self.options.disks, &self.directory)
     }
 
+    /// See [`StoreOptions::cache_bytes`].
+    pub fn cache_bytes(&self) -> u64 {
+        self.options.cache_bytes
+    }
+
+    /// The space of its disk, if that is known.
+    pub fn disk_space(&self) -> Option<beam_disk::DiskSpace> {
+        self.options.disks.space(&self.directory)
+    }
+
+    /// The size of the largest segment of any database.
+    pub fn largest_segment_bytes(&self) -> u64 {
+        let whole = self.whole();
+        let layers = whole.stored().flat_map(|(_, state)| &state.layers);
+        layers.map(|layer| layer.segment().bytes()).max().unwrap_or(0)
+    }
+
     /// The size on disk, in bytes.
     pub fn disk_bytes(&self) -> Result<u64> {
         let engine_bytes = lock(&self.released).as_ref().map(|released| released.engine_bytes()).transpose()?;

@@ -1,7 +1,7 @@
 //! Large transactions and cleared graphs in the model.
 
-use super::model::{Attempt, Model, command, fact, slots, term};
-use beam_wire::command::{Bulk, Command, PartBuilder, Piece, Rejection, SPARING_FORMAT, Verdict};
+use super::model::{Attempt, Model, command, entry, fact, slots, term};
+use beam_wire::command::{Bulk, Command, PartBuilder, Piece, Rejection, Release, SPARING_FORMAT, Verdict};
 use beam_wire::fact::GraphPattern;
 use beam_wire::settings::RESERVED;
 use beam_wire::{Fact, LogIndex, Term, TermId, TransactionId};
@@ -63,6 +63,13 @@ impl Model {
             self.staged.insert(index, staged);
         }
         LogIndex(index)
+    }
+
+    /// Frees parts.
+    pub fn release(&mut self, release: Release) {
+        let rejection = if self.window.is_some() { Rejection::Malformed } else { Rejection::FormatNotInForce };
+        self.add(entry(release.body()), Some(Verdict::Rejected(rejection)));
+        self.staged.retain(|index, part| part.id != release.id || *index > release.up_to.0);
     }
 
     /// Commits a large transaction with these parts, the facts of an attempt, and random clears.

@@ -2,7 +2,7 @@
 //! whole log.
 
 use super::bulk::Staged;
-use beam_wire::command::{AccessPath, Builder, Command, FORMAT, Genesis, NewEpoch, Rejection, Verdict};
+use beam_wire::command::{AccessPath, Builder, Command, FORMAT, Genesis, NewEpoch, Rejection, Release, Verdict};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, Fact, LogIndex, Name, Origin, Range, Space, Term, TermId, TransactionId, Version};
@@ -189,6 +189,10 @@ impl Model {
                     let new = TransactionId { born, random: chance.random() };
                     let id = parts.last().map_or(new, |(id, _)| if chance.random_bool(0.6) { *id } else { new });
                     parts.push((id, model.stage(id, true, &mut chance)));
+                }
+                10 if !parts.is_empty() && chance.random_bool(0.5) => {
+                    let (id, entries) = &parts[parts.len().saturating_sub(chance.random_range(1..4))];
+                    model.release(Release { id: *id, up_to: entries[0] });
                 }
                 _ => {
                     let near = |chance: &mut StdRng| (index + 1).saturating_sub(chance.random_range(1..14));

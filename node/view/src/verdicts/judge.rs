@@ -14,10 +14,10 @@ use super::parts::{Completeness, Owner, StagedPart, StagedParts, StoredParts};
 use super::write_history::{Marks, SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
 use crate::storage::{ClearedGraphs, Rules};
 use beam_wire::command::{
-    AccessPath, Bulk, Command, CommandError, FORMAT, Fence, Genesis, LIMITS_FORMAT, Rejection, SPARING_FORMAT, Stamp,
-    Transact, Verdict,
+    AccessPath, Bulk, Command, CommandError, FORMAT, Fence, Genesis, LIMITS_FORMAT, RELEASE_FORMAT, Rejection, Release,
+    SPARING_FORMAT, Stamp, Transact, Verdict,
 };
-use beam_wire::database::{Catalog, Envelope};
+use beam_wire::database::{Catalog, Envelope, bare};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::Entry;
@@ -212,8 +212,13 @@ impl VerdictState {
             Ok(_) | Err(CommandError::Format { .. }) => return rejected(Rejection::FormatNotInForce),
             Err(CommandError::Malformed(_)) => return rejected(Rejection::Malformed),
         }
-        // The body behind a stamp names a format of its own. A program that cannot read that one finds it malformed.
-        if Command::format_of(Stamp::strip(body)).is_ok_and(|format| format > in_force) {
+        // The body behind a stamp or an envelope names a format of its own. A program that cannot read that one finds it malformed.
+        let is_too_new = |inner| Command::format_of(inner).is_ok_and(|format| format > in_force);
+        if is_too_new(Stamp::strip(body)) || is_too_new(bare(body)) {
+            return rejected(Rejection::Malformed);
+        }
+        if let Some(Release { id, up_to }) = Release::of(body) {
+            self.hash -= self.staged.drop_up_to(&Target::of(body).owner(id), up_to);
             return rejected(Rejection::Malformed);
         }
         let has_limits = in_force >= LIMITS_FORMAT;
@@ -372,9 +377,19 @@ impl VerdictState {
                 let bulk = Bulk { transact, clears: vec![GraphPattern::Any], parts: Vec::new() };
                 let committed = self.commit_bulk(index, bulk, ids, false, target);
                 self.databases.drop(*database, index, &mut self.hash);
+                if self.format_in_force() >= RELEASE_FORMAT {
+                    self.drop_parts_in(*database);
+                }
                 // Unlike other clears, it spares no graph.
                 Judged::Bulk(Box::new(CommittedBulk { clears: vec![ClearedGraphs::All], ..committed }))
             }
+        }
+    }
+
+    fn drop_parts_in(&mut self, database: DatabaseId) {
+        let owners = self.staged.transactions().map(|(owner, _)| *owner).filter(|owner| owner.database == database);
+        for owner in Vec::from_iter(owners) {
+            self.hash -= self.staged.drop_of(&owner);
         }
     }
 

@@ -24,6 +24,8 @@
 //! From format 4 on, a clear of all graphs, or of all named graphs, spares the settings and the shapes, and there are several
 //! [databases]. Only writes, clears and marked commits of a transaction's own database count against it.
 //!
+//! From format 5 on, a [release](beam_wire::command::Release) frees the parts of a transaction, and a drop those of its database.
+//!
 //! [`VerdictState`] applies these rules, with the [`WriteHistory`] to find conflicts. [`outcomes`] keeps the recent
 //! verdicts for clients that ask, and the [`Timeline`] when entries were stamped. [`checkpoint`] saves all of it, so that a restart need not read the log from its
 //! beginning.

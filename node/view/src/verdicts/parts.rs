@@ -1,4 +1,4 @@
-//! Parts of large transactions, from their entries until the transaction is committed or its id expires.
+//! Parts of large transactions, from their entries until the transaction is committed or released, or its id expires.
 //!
 //! Their bodies are stored with the verdict checkpoint, so that they are copied and backed up with it. Here are only their indexes.
 //! A body for which the disk has no room is [evicted](super::evict).
@@ -7,6 +7,7 @@ use crate::storage::StorageError;
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, LIMITS_FORMAT, LONG_FACTS_FORMAT, Part, pieces_max};
 use beam_wire::database::Envelope;
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::message::space::Uncommitted;
 use beam_wire::{DatabaseId, LogIndex, SetHash, TermId, TransactionId, codec};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +35,8 @@ pub struct Owner {
 pub struct StagedParts {
     /// Ordered by the age of the ids.
     parts: BTreeMap<(Owner, LogIndex), StagedPart>,
+    /// The same by transaction. An evicted part counts as the largest entry, because its size is not stored.
+    transactions: BTreeMap<Owner, Uncommitted>,
     /// The entries of those that are evicted.
     evicted: BTreeSet<LogIndex>,
     /// The size of all bodies that are stored.
@@ -107,6 +110,10 @@ impl StagedPart {
     pub fn hash(&self) -> SetHash {
         self.hash
     }
+
+    fn bytes(&self) -> u64 {
+        if self.is_evicted() { BODY_BYTES_MAX as u64 } else { self.stored_bytes.into() }
+    }
 }
 
 impl StagedParts {
@@ -117,6 +124,14 @@ impl StagedParts {
         if part.is_evicted() {
             self.evicted.insert(index);
         }
+        self.count(index, owner, part);
+    }
+
+    fn count(&mut self, index: LogIndex, owner: Owner, part: StagedPart) {
+        let empty = Uncommitted { database: owner.database, id: owner.id, last: index, bytes: 0 };
+        let transaction = self.transactions.entry(owner).or_insert(empty);
+        transaction.last = transaction.last.max(index);
+        transaction.bytes += part.bytes();
     }
 
     /// Notes that a part is evicted, and returns its stub; none if it is not staged.
@@ -161,15 +176,38 @@ impl StagedParts {
 
     /// Drops the parts of a transaction. Returns their hashes.
     pub fn drop_of(&mut self, owner: &Owner) -> SetHash {
+        self.drop_up_to(owner, LogIndex(u64::MAX))
+    }
+
+    /// The same for its parts up to an index.
+    pub fn drop_up_to(&mut self, owner: &Owner, last: LogIndex) -> SetHash {
         let mut hash = SetHash::default();
-        while let Some((&key, &part)) = self.parts.range((*owner, LogIndex(0))..=(*owner, LogIndex(u64::MAX))).next() {
-            self.parts.remove(&key);
-            self.evicted.remove(&key.1);
-            self.dropped.push(key.1);
+        if self.transactions.remove(owner).is_none() {
+            return hash;
+        }
+        let own = self.parts.range((*owner, LogIndex(0))..=(*owner, LogIndex(u64::MAX)));
+        for (index, part) in Vec::from_iter(own.map(|((_, index), part)| (*index, *part))) {
+            if index > last {
+                self.count(index, *owner, part);
+                continue;
+            }
+            self.parts.remove(&(*owner, index));
+            self.evicted.remove(&index);
+            self.dropped.push(index);
             self.stored_bytes -= u64::from(part.stored_bytes);
             hash += part.hash;
         }
         hash
+    }
+
+    /// The transactions that have parts, those with the oldest ids first.
+    pub fn transactions(&self) -> impl Iterator<Item = (&Owner, &Uncommitted)> {
+        self.transactions.iter()
+    }
+
+    /// Whether the next checkpoint removes parts from the disk.
+    pub fn has_dropped(&self) -> bool {
+        !self.dropped.is_empty()
     }
 
     /// Whether a transaction has parts.

@@ -53,7 +53,7 @@ fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
     let peers = site.machines().len() + site.clients.len() + 3;
     let log_nodes = site.machines_that(|machine| machine.has(Role::Log)).len();
     let views = site.machines_that(|machine| machine.has(Role::View)).len();
-    let own = [(Role::Log, 25 + 14 * log_nodes), (Role::View, 25 + 4 * views), (Role::Api, 25)];
+    let own = [(Role::Log, 28 + 17 * log_nodes), (Role::View, 27 + 4 * views), (Role::Api, 32)];
     own.into_iter().filter(|(role, _)| machine.has(*role)).map(|(_, own)| own + 4 * peers).sum()
 }
 

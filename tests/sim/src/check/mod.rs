@@ -43,6 +43,8 @@ pub enum Checker {
     Healing,
     /// A healthy cluster survives the loss of a datacenter.
     Survival,
+    /// While a majority of the datacenters and the links between them are sound, small requests there succeed within seconds.
+    Isolation,
     /// Clients get only errors that a fault explains.
     Errors,
     /// No call outlasts its time limit.

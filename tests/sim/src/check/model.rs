@@ -4,7 +4,9 @@
 use super::log::Step;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::Fence;
-use beam_wire::command::{AccessPath, Command, FactRef, Part, Rejection, SPARING_FORMAT, Transact, Verdict};
+use beam_wire::command::{
+    AccessPath, Command, FactRef, Part, RELEASE_FORMAT, Rejection, Release, SPARING_FORMAT, Transact, Verdict,
+};
 use beam_wire::database::{DatabaseId, DatabaseName, Envelope};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
@@ -117,6 +119,13 @@ impl Model {
                 return None;
             }
         };
+        if let Some(Release { id, up_to }) = Release::of(body) {
+            let is_released = |at: u64, envelope: &Envelope, part: &Part| {
+                part.id == id && at <= up_to.0 && *envelope == Envelope::of(body)
+            };
+            self.parts.retain(|at, (envelope, part)| self.format < RELEASE_FORMAT || !is_released(*at, envelope, part));
+            return None;
+        }
         match Command::decode(body).expect("clients send valid commands") {
             Command::Genesis(genesis) if self.epoch.is_none() => {
                 (self.epoch, self.window) = (Some(genesis.epoch), genesis.window);

@@ -52,10 +52,21 @@ pub async fn fail(fault: &Fault<'_>) {
         disk.fail_syncs(false);
         disk.fail_reads(0);
     }
-    // Otherwise a log role stays out of service until the operator restarts its node.
-    if !chance.one_in(3) {
+    // The node needs no restart, but an operator may not wait for it.
+    if chance.one_in(3) {
         machine.stop();
     }
+}
+
+/// A process can open no further file.
+pub async fn refuse_opens(fault: &Fault<'_>) {
+    let machine = fault.site.victim(&fault.chance).await;
+    let disks = machine.disks(fault.site);
+    fault.fire(&machine.name);
+    fault.site.recorder.failed_disks.borrow_mut().insert(machine.name.clone());
+    disks.iter().for_each(|disk| disk.fail_opens(true));
+    fault.last().await;
+    disks.iter().for_each(|disk| disk.fail_opens(false));
 }
 
 /// Another program takes the free space of a machine, or of all of them.
@@ -65,6 +76,7 @@ pub async fn fill(fault: &Fault<'_>) {
     let machines = if chance.one_in(5) { site.machines() } else { vec![victim] };
     let log_disks: Vec<_> = machines.iter().filter_map(|machine| machine.log_disk(site)).collect();
     fault.fire(crate::site::names(&machines));
+    site.has_had_full_disks.set(true);
     log_disks.iter().for_each(|disk| disk.set_capacity(Some(disk.used() + chance.scaled(1..=1 << 20))));
     machines.iter().for_each(|machine| site.view_disks.set_full(&machine.view_directory(), true));
     fault.last().await;

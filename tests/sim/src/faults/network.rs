@@ -95,6 +95,14 @@ pub async fn lose_in_bursts(fault: &Fault<'_>) {
     on_and_off(fault, directions, Effect::Loss(percent as f64 / 100.0)).await;
 }
 
+pub async fn lose_large_packets(fault: &Fault<'_>) {
+    let (directions, text) = region(fault).await;
+    let bytes_max = fault.chance.pick(&[600, 1100, 1250]);
+    fault.fire(format!("{text} loses packets above {bytes_max} bytes"));
+    let _tunnel = fault.site.disturb(directions, Effect::PacketsUpTo(bytes_max));
+    fault.last().await;
+}
+
 pub async fn duplicate(fault: &Fault<'_>) {
     let (directions, text) = region(fault).await;
     let jitter = fault.chance.ms(1..=300);

@@ -54,7 +54,9 @@ impl Operator {
     pub async fn health(&self, site: &Site) -> Result<Health> {
         let client = &self.client;
         let backups = async { Ok(client.backup_details().await) };
-        let (status, (node, load), checks, quarantined, metrics, backups) = tokio::try_join!(biased; client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), backups)?;
+        let (status, (node, load), checks, quarantined, metrics, vitals, backups) = tokio::try_join!(biased;
+            client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), client.vitals(), backups
+        )?;
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = site.env.unix_time();
         let expiring: Vec<_> =
@@ -66,6 +68,7 @@ impl Operator {
             load: Some((&node, &load)),
             checks: Some(&checks),
             log: &[],
+            vitals: &vitals,
             expiring: &expiring,
             configs: &[],
             quarantined: &quarantined,

@@ -11,6 +11,7 @@ use beam_disk::sim::Loss;
 use beam_log::recovery::rebuild::rebuild;
 use beam_wire::env::sim::Work;
 use beam_wire::message::log::Change;
+use beam_wire::message::vitals::Ailment;
 use beam_wire::topology::Node;
 use beam_wire::{Name, Role};
 use std::rc::Rc;
@@ -173,9 +174,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         | Remedy::Replicas(Replicas::Start(nodes)) => {
             nodes.iter().filter_map(|node| site.machine(node)).for_each(|machine| machine.start());
         }
-        Remedy::CheckVoter(node) | Remedy::CheckLogConnection(node) | Remedy::RepairLogDisk(node) => {
-            machine(node)?.stop()
-        }
+        Remedy::CheckVoter(node) | Remedy::CheckLogConnection(node) => machine(node)?.stop(),
         Remedy::RebuildLog(node) => rebuild_log(site, &machine(node)?).await?,
         Remedy::RebuildDamagedLog { node, new_leader } => {
             if let Some(leader) = new_leader {
@@ -226,6 +225,15 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             _ => bail!("the status does not say what {node} holds"),
         },
         // Machines differ in speed. This one gets a faster processor.
+        Remedy::Treat { nodes, ailment } => {
+            for node in nodes {
+                let machine = machine(node)?;
+                machine.host.set_work(FAST);
+                if matches!(ailment, Ailment::Rebuilds(_)) {
+                    machine.stop();
+                }
+            }
+        }
         Remedy::CheckLoad(node) => machine(node)?.host.set_work(FAST),
         Remedy::DecideBackup(..) => crate::backups::take_over(site).await?,
         Remedy::RenewCertificates => renew_certificates(site)?,
@@ -238,6 +246,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         | Remedy::Config(_)
         | Remedy::FreeDisk(_)
         | Remedy::RepairDisks(_)
+        | Remedy::RepairLogDisk(_)
         | Remedy::Replicas(Replicas::Wait(_)) => {}
         Remedy::Replicas(Replicas::Restore)
         | Remedy::PassEntry { .. }

@@ -9,8 +9,8 @@ const FIRST_FAULTS_MAX: usize = 40;
 
 macro_rules! kinds {
     (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;
-     datacenters: $($move:ident),+; databases: $($database:ident),+; shared_bucket: $($shared:ident),+;) => {
-        /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`] and
+     datacenters: $($move:ident),+; drills: $($drill:ident),+; databases: $($database:ident),+; shared_bucket: $($shared:ident),+;) => {
+        /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`], [`crate::drills`] and
         /// [`crate::shared_bucket`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
         pub enum Kind {
@@ -19,6 +19,7 @@ macro_rules! kinds {
             $($backup,)+
             $($change,)+
             $($move,)+
+            $($drill,)+
             $($database,)+
             $($shared,)+
         }
@@ -29,12 +30,13 @@ macro_rules! kinds {
             const BACKUPS: &[Kind] = &[$(Kind::$backup),+];
             const OF_TOPOLOGY: &[Kind] = &[$(Kind::$change),+];
             const OF_DATACENTERS: &[Kind] = &[$(Kind::$move),+];
+            const DRILLS: &[Kind] = &[$(Kind::$drill),+];
             pub const OF_DATABASES: &[Kind] = &[$(Kind::$database),+];
             /// One of these makes a scenario one of several clusters.
             pub const OF_SHARED_BUCKET: &[Kind] = &[$(Kind::$shared),+];
             pub const ALL: &[Kind] = &[
                 $(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change,)+ $(Kind::$move,)+
-                $(Kind::$database,)+ $(Kind::$shared,)+
+                $(Kind::$drill,)+ $(Kind::$database,)+ $(Kind::$shared,)+
             ];
         }
     };
@@ -45,7 +47,7 @@ kinds! {
         Restart, Kill, PowerCut, PowerCutAfterKill, DatacenterPowerCut, Blackout, Pause, SlowNode, ClockJump,
         SlowDisk, HungDisk, FailingDisk, FullDisk, WipedDisk, BitRot, OlderDisk,
         NodeCutOff, DatacenterCutOff, LeaderCutOff, LinkCut, Split, RandomCuts, LossBursts, Duplicates, FullQueues,
-        DnsFailure, DnsLies;
+        DnsFailure, DnsLies, LargePacketsLost, NoDescriptors;
     operations:
         Truncate, Verify, MoveLeader, Drain, AddVoter, RemoveVoter, Repartition, Backup, Upgrade, RenewCertificates,
         LostMajority, LostLogDisks, Restore;
@@ -55,6 +57,8 @@ kinds! {
         Spare, Witness, ReadRegion;
     datacenters:
         AddDatacenter, ReplaceDatacenter, RetireDatacenter;
+    drills:
+        GreedyLoad, SickLeaderLinks, PassingFileErrors, FillingViews;
     databases:
         RecreateDatabase, UndoDrop, CopyDatabase;
     shared_bucket:
@@ -68,6 +72,10 @@ impl Kind {
 
     pub fn is_fault(self) -> bool {
         Kind::FAULTS.contains(&self)
+    }
+
+    pub fn is_drill(self) -> bool {
+        Kind::DRILLS.contains(&self)
     }
 
     pub fn is_of_backups(self) -> bool {
@@ -150,6 +158,15 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
     if chance.one_in(6) {
         let kind = chance.pick(Kind::OF_DATACENTERS);
         events.push(Event { number: 0, kind, at: any_time() / 2, lasts: chance.ms(1000..=20_000) });
+    }
+    // A drill needs a healthy cluster, so it comes early.
+    if chance.one_in(3) {
+        events.push(Event {
+            number: 0,
+            kind: chance.pick(Kind::DRILLS),
+            at: any_time() / 16,
+            lasts: chance.ms(4000..=20_000),
+        });
     }
     events.into_iter().enumerate().map(|(number, event)| Event { number, ..event }).collect()
 }

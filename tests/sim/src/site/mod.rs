@@ -57,6 +57,8 @@ pub struct Site {
     pub heals_at: Cell<Instant>,
     /// After a disaster the cluster has no copy to spare, so faults destroy no more data.
     pub has_had_disaster: Cell<bool>,
+    /// From then on, inserts may be refused.
+    pub has_had_full_disks: Cell<bool>,
     /// Whether the cluster had the command format for databases when the operator last created one.
     pub has_created_databases: Cell<bool>,
     pub is_work_over: Cell<bool>,
@@ -110,6 +112,7 @@ impl Site {
             weather: RwLock::new(()),
             heals_at: Cell::new(env.now()),
             has_had_disaster: Cell::new(false),
+            has_had_full_disks: Cell::new(false),
             has_created_databases: Cell::new(false),
             is_work_over: Cell::new(false),
             rush_ends_at: Cell::new(env.now()),

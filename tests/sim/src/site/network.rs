@@ -19,7 +19,12 @@ pub enum Effect {
     Loss(f64),
     /// This fraction of the packets arrives twice, and packets overtake one another by up to this time.
     Disorder(f64, Duration),
+    /// Each direction has a bottleneck of its own.
     Queue(Bottleneck),
+    /// All directions share the router with this number.
+    SharedQueue(Bottleneck, u64),
+    /// Larger packets are lost.
+    PacketsUpTo(usize),
 }
 
 /// The disturbances in effect.
@@ -68,19 +73,21 @@ impl Site {
                 }
                 None => Link::default(),
             };
-            let mut bottleneck = None;
             net.mend(*from, *to);
+            net.limit(*from, *to, None);
+            net.limit_packets(*from, *to, None);
             for (_, effect) in disturbances.iter().map(Rc::as_ref).filter(|(where_, _)| where_.contains(&(*from, *to)))
             {
                 match *effect {
                     Effect::Cut => net.cut(*from, *to),
                     Effect::Loss(loss) => link.loss = loss.max(link.loss),
                     Effect::Disorder(duplicate, jitter) => link = Link { duplicate, jitter, reorder: 0.5, ..link },
-                    Effect::Queue(queue) => bottleneck = Some(queue),
+                    Effect::Queue(queue) => net.limit(*from, *to, Some(queue)),
+                    Effect::SharedQueue(queue, router) => net.limit_shared(*from, *to, queue, router),
+                    Effect::PacketsUpTo(bytes_max) => net.limit_packets(*from, *to, Some(bytes_max)),
                 }
             }
             net.set_link(*from, *to, link);
-            net.limit(*from, *to, bottleneck);
         }
     }
 }

@@ -230,6 +230,7 @@ impl<'a> Worker<'a> {
             _ if error.is_retryable() => true,
             _ if matches!(error, ClientError::Violation(_)) => what == shapes::CLAIM,
             Some(Code::OutcomeUnknown | Code::TooOld | Code::Deadline) => true,
+            Some(Code::Storage) => self.site.has_had_full_disks.get(),
             Some(Code::NoTransaction) => what == open::STEP,
             // Two nodes were lost while they ran a query, so it goes to no third one.
             Some(Code::Internal) => error.to_string().contains("stopped responding while they ran this request"),

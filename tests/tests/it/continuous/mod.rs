@@ -170,6 +170,7 @@ impl Site {
             load: None,
             checks: Some(&checks),
             log: &[],
+            vitals: &[],
             expiring: &[],
             configs: &[],
             quarantined: &[],

@@ -11,6 +11,7 @@ use beam_testbed::name;
 use beam_tests::backups::bucket;
 use beam_tests::{ms, seconds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
+use beam_wire::message::vitals::ApiReady;
 use beam_wire::topology::Topology;
 use std::time::Duration;
 
@@ -107,6 +108,8 @@ fn an_old_site_that_was_cut_off_is_fenced_until_an_admin_decides() {
         old.cluster.return_datacenter(&name("va")).await?;
         old.has(5).await?;
         fails_with(old.write(1).await, "is fenced")?;
+        fails_with(old.client.check_ready(ApiReady::Write).await, "is fenced")?;
+        new.client.check_ready(ApiReady::Write).await?;
         fails_with(old.client.archived(unarchived).await, "cannot be archived")?;
         fails_with(old.drill_in(&old.store).await, "which this cluster does not have")?;
 

@@ -73,6 +73,7 @@ impl Site {
             load: Some((&node, &load)),
             checks: Some(&checks),
             log: &[],
+            vitals: &[],
             expiring: &[],
             configs: &[],
             quarantined: &[],

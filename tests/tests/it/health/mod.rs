@@ -2,6 +2,7 @@
 //!
 //! The list below names the finding of each story. It does not compile while a kind of cause or of remedy has no story.
 
+mod ailments;
 mod backups;
 mod config;
 mod damage;
@@ -15,6 +16,7 @@ use beam_control::health::{Cause, ConfigRemedy, Finding, Remedy};
 use beam_tests::with_large_stack;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::view::ViewProblem;
+use beam_wire::message::vitals::Ailment;
 use site::Setup;
 
 macro_rules! stories {
@@ -54,6 +56,15 @@ stories! {
     two_voters_lose_their_disks: Cause::NoLeader { .. } => Some(Remedy::RecoverLog),
     an_older_disk_is_half_of_what_is_left: Cause::VoterLostDisk { has_older_disk: true, .. } => None,
     the_voters_are_cut_from_one_another: Cause::NoLeader { .. } => Some(Remedy::AwaitElection),
+    no_link_takes_large_packets: Cause::LeaderStalled { .. } => None,
+    a_log_disk_is_slow: Cause::Ailing { ailment: Ailment::SlowDisk { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_log_disk_stalls: Cause::Ailing { ailment: Ailment::StallingDisk { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_view_disk_hangs: Cause::Ailing { ailment: Ailment::UnsavedView(_), .. } => Some(Remedy::Treat { .. }),
+    a_view_disk_fills: Cause::Ailing { ailment: Ailment::NearlyFull { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_link_loses_packets: Cause::Ailing { ailment: Ailment::LossyLink { .. }, .. } => Some(Remedy::Treat { .. }),
+    a_voter_pauses: Cause::Ailing { ailment: Ailment::Pauses(_), .. } => Some(Remedy::Treat { .. }),
+    a_view_rots_twice: Cause::Ailing { ailment: Ailment::Rebuilds(_), .. } => Some(Remedy::Treat { .. }),
+    a_container_is_too_small: Cause::Ailing { ailment: Ailment::TooLittleMemory { .. }, .. } => Some(Remedy::Treat { .. }),
     a_voter_is_down: Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
     the_voter_of_a_replaced_datacenter_stays: Cause::LogNodeUnreachable { .. } => Some(Remedy::RemoveVoters(_)),
     a_voter_loses_its_disk: Cause::VoterLostDisk { has_older_disk: false, .. } => Some(Remedy::ReplaceVoter(_)),

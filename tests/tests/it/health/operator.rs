@@ -116,10 +116,11 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             rebuild_log(site, node).await?;
         }
         Remedy::TransferLeadership(node) => site.change(Change::Lead { node: node.clone() }, false).await?,
-        Remedy::RepairLogDisk(node) => {
-            site.cluster.disk(node).context("its disk")?.fail_syncs(false);
-            site.cluster.kill_node(node, Loss::Unsynced).await;
-            site.cluster.start_node(node).await?;
+        Remedy::RepairLogDisk(node) => site.cluster.disk(node).context("its disk")?.fail_syncs(false),
+        Remedy::Treat { nodes, ailment } => {
+            for node in nodes {
+                super::ailments::treat(site, node, ailment).await?;
+            }
         }
         Remedy::RepairDisks(nodes) => {
             for disk in nodes.iter().flat_map(|node| site.cluster.segment_disks(node)) {

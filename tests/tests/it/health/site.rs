@@ -117,13 +117,14 @@ impl Site {
     /// What `beam status` concludes.
     pub async fn health(&self) -> Result<Health> {
         let client = &self.client;
-        let (status, (node, load), checks, quarantined, metrics, configs) = tokio::try_join!(
+        let (status, (node, load), checks, quarantined, metrics, configs, vitals) = tokio::try_join!(
             client.status(),
             client.api_load(),
             client.health(),
             client.quarantined(),
             client.metrics(),
-            client.config_reports()
+            client.config_reports(),
+            client.vitals()
         )?;
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = self.env.unix_time();
@@ -136,6 +137,7 @@ impl Site {
             load: Some((&node, &load)),
             checks: Some(&checks),
             log: &[],
+            vitals: &vitals,
             expiring: &expiring,
             configs: &configs,
             quarantined: &quarantined,

@@ -22,6 +22,7 @@ use beam_wire::topology::{Node, Topology};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+pub use super::ailments::*;
 pub use super::config::*;
 pub use super::damage::*;
 pub use super::restoring::*;

@@ -89,14 +89,24 @@ struct Net {
 
 type Direction = (SocketAddr, SocketAddr);
 
+/// Where the packets of a bottleneck wait.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Router {
+    Of(Direction),
+    Shared(u64),
+}
+
 struct State {
     start: Instant,
     rng: ChaCha20Rng,
     link: Link,
     links: HashMap<Direction, Link>,
     cut: HashSet<Direction>,
-    /// Each with the time at which its queue is empty.
-    bottlenecks: BTreeMap<Direction, (Bottleneck, Instant)>,
+    bottlenecks: BTreeMap<Direction, (Bottleneck, Router)>,
+    /// When the queue of each router is empty.
+    queues: BTreeMap<Router, Instant>,
+    /// The largest packet that passes, where that is less than the MTU.
+    packet_limits: HashMap<Direction, usize>,
     overflows: u64,
     /// Until when an address neither sends nor receives.
     stalled: BTreeMap<SocketAddr, Instant>,
@@ -136,6 +146,8 @@ impl SimNet {
             links: HashMap::default(),
             cut: HashSet::default(),
             bottlenecks: BTreeMap::new(),
+            queues: BTreeMap::new(),
+            packet_limits: HashMap::default(),
             overflows: 0,
             stalled: BTreeMap::new(),
             last: HashMap::default(),
@@ -165,9 +177,23 @@ impl SimNet {
     pub fn limit(&self, from: SocketAddr, to: SocketAddr, bottleneck: Option<Bottleneck>) {
         let bottlenecks = &mut self.state().bottlenecks;
         match bottleneck {
-            Some(bottleneck) => bottlenecks.entry((from, to)).or_insert((bottleneck, now())).0 = bottleneck,
-            None => drop(bottlenecks.remove(&(from, to))),
-        }
+            Some(bottleneck) => bottlenecks.insert((from, to), (bottleneck, Router::Of((from, to)))),
+            None => bottlenecks.remove(&(from, to)),
+        };
+    }
+
+    /// As [`SimNet::limit`]. All directions with the same `router` share its bandwidth and its queue, as on the uplink of a datacenter.
+    pub fn limit_shared(&self, from: SocketAddr, to: SocketAddr, bottleneck: Bottleneck, router: u64) {
+        self.state().bottlenecks.insert((from, to), (bottleneck, Router::Shared(router)));
+    }
+
+    /// Drops the packets above a size from one address to another, as a tunnel with a wrong MTU does, or ends that.
+    pub fn limit_packets(&self, from: SocketAddr, to: SocketAddr, bytes_max: Option<usize>) {
+        let limits = &mut self.state().packet_limits;
+        match bytes_max {
+            Some(bytes_max) => limits.insert((from, to), bytes_max),
+            None => limits.remove(&(from, to)),
+        };
     }
 
     /// The number of packets that were dropped because the queue of a bottleneck was full.
@@ -272,7 +298,7 @@ impl State {
         let lost = waits.is_none()
             || lose < link.loss
             || self.cut.contains(&direction)
-            || packet.bytes.len() > PACKET_BYTES_MAX;
+            || packet.bytes.len() > *self.packet_limits.get(&direction).unwrap_or(&PACKET_BYTES_MAX);
         let mut arrival =
             self.running_at(direction.0, now) + waits.unwrap_or_default() + link.latency + link.jitter.mul_f64(delay);
         if overtake >= link.reorder {
@@ -296,7 +322,8 @@ impl State {
 
     /// How long a packet waits at the bottleneck of its direction; none if it is dropped there.
     fn enqueue(&mut self, direction: Direction, bytes: usize, now: Instant) -> Option<Duration> {
-        let Some((bottleneck, empty_at)) = self.bottlenecks.get_mut(&direction) else { return Some(Duration::ZERO) };
+        let Some((bottleneck, router)) = self.bottlenecks.get(&direction) else { return Some(Duration::ZERO) };
+        let empty_at = self.queues.entry(*router).or_insert(now);
         if empty_at.saturating_duration_since(now) > bottleneck.queue {
             self.overflows += 1;
             return None;

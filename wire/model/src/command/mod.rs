@@ -11,6 +11,7 @@ mod body;
 mod builder;
 mod bulk;
 mod nesting;
+mod release;
 mod size;
 mod stamp;
 
@@ -18,6 +19,8 @@ pub use access::AccessPath;
 pub use body::CommandError;
 pub use builder::Builder;
 pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max};
+#[doc(hidden)]
+pub use release::{RELEASE_FORMAT, Release};
 pub use size::{FACT_BYTES_MAX, SHORT_FACT_BYTES_MAX, TooLarge};
 pub use stamp::{Fence, Stamp, Writer};
 
@@ -27,7 +30,7 @@ use crate::term::{Term, TermId};
 use serde::{Deserialize, Serialize};
 
 /// The newest command format that this program reads and writes. Each command is written in the oldest format that has it.
-pub const FORMAT: u16 = 4;
+pub const FORMAT: u16 = 5;
 
 /// The format that has [`Command::Part`], [`Command::Piece`] and [`Command::Bulk`].
 pub const BULK_FORMAT: u16 = 2;

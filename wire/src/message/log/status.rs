@@ -78,6 +78,10 @@ pub struct LogStatusReply {
     pub warnings: Vec<String>,
 }
 
+/// How the warning of a leader begins whose entries reach no majority.
+#[doc(hidden)]
+pub const STALLED_LEADER: &str = "this leader needs more than 2 s to commit an entry";
+
 /// The start of an epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochStart {

@@ -10,7 +10,7 @@ use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use beam_wire::message::api::{ApiStatusReply, NodeStatus};
 use beam_wire::message::config::ConfigReport;
 use beam_wire::message::health::Pace;
-use beam_wire::message::log::{DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK};
+use beam_wire::message::log::{DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK, STALLED_LEADER};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name};
@@ -207,6 +207,10 @@ impl<'a> Log<'a> {
         if self.has_leader() {
             return None;
         }
+        if let Some((node, report)) = self.stalled_leader() {
+            let cause = Cause::LeaderStalled { node, report };
+            return Some(Finding { severity: Severity::Unavailable, cause, remedy: None });
+        }
         let quorum = self.quorum();
         let is_silent = |node: &Name| self.standing(node) == Standing::Silent;
         let silent: Vec<Name> = self.voter_names().into_iter().filter(is_silent).collect();
@@ -225,6 +229,13 @@ impl<'a> Log<'a> {
             _ => Some(Remedy::AwaitElection),
         };
         Some(Finding { severity: Severity::Unavailable, cause: Cause::NoLeader { quorum, silent }, remedy })
+    }
+
+    /// A leader that reports a stall, with that report. Without a quorum, the missing voters are the better explanation.
+    fn stalled_leader(&self) -> Option<(Name, String)> {
+        self.quorum()?.spare()?;
+        let report_of = |node: &Name| self.details(node)?.warnings.iter().find(|text| text.starts_with(STALLED_LEADER));
+        self.status.log.iter().find_map(|log| Some((log.node.clone(), report_of(&log.node)?.clone())))
     }
 
     fn of_node(&self, reported: &NodeStatus<LogInfoReply>) -> Vec<Finding> {
@@ -336,6 +347,8 @@ impl<'a> Log<'a> {
 
     fn warnings(&self, node: &Name, remedy: Option<Remedy>) -> Vec<Finding> {
         let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
+        // Without a confirmed leader, the finding about that reports a stall.
+        let warnings = warnings.filter(|warning| self.has_leader() || !warning.starts_with(STALLED_LEADER));
         let finding = |warning: &String| {
             let remedy = if damage::is_reported_in(warning) { self.remedy_for_damage(node) } else { remedy.clone() };
             Finding::degraded(Cause::LogNodeWarning { node: node.clone(), warning: warning.clone() }, remedy)

@@ -13,9 +13,11 @@ use beam_disk::DiskSpace;
 use beam_wire::Timestamp;
 use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, Name};
+use beam_wire::message::metrics::Histogram;
 use std::io;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
@@ -62,6 +64,10 @@ pub struct State {
     pub admitted_bytes: u64,
     /// Since when the writer waits for the disk.
     pub busy_since: Option<Instant>,
+    /// The moving average of the times that writes have taken.
+    pub usual_write_time: Duration,
+    /// All these times.
+    pub write_times: Histogram,
     /// The newest failure of the disk.
     pub failure: Option<String>,
     /// See [`super::LogStore::scan_warning`].
@@ -111,6 +117,12 @@ impl Shared {
 }
 
 impl State {
+    /// The writer has made changes durable in this time.
+    pub fn note_write(&mut self, took: Duration) {
+        self.usual_write_time = (self.usual_write_time * 7 + took) / 8;
+        self.write_times.record(took);
+    }
+
     /// The lowest readable index, or the next one if the log is empty.
     pub fn first(&self) -> u64 {
         let begins = || self.segments.first().map(|s| s.record.first).or(self.cache.first()).unwrap_or(0);

@@ -91,9 +91,11 @@ pub async fn write(
             continue;
         }
         check_at = env.now() + CHECK_SPACE_EVERY;
+        let has_changes = !changes.is_empty();
         queue.push(changes);
         let result = loop {
-            shared.state().busy_since = Some(env.now());
+            let began = env.now();
+            shared.state().busy_since = Some(began);
             let (returned, result) = env
                 .blocking(move || {
                     let result = write_and_fill_reserve(&mut queue);
@@ -106,6 +108,9 @@ pub async fn write(
                 Err(e) => Err(e),
             };
             shared.state().busy_since = None;
+            if has_changes {
+                shared.state().note_write(env.now() - began);
+            }
             shared.set_space(&queue);
             match result {
                 Ok((Progress::Complete, bytes)) => {

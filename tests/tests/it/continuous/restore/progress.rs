@@ -78,6 +78,7 @@ impl Site {
             load: None,
             past: None,
             log: &[],
+            vitals: &[],
             expiring: &[],
             configs: &[],
             quarantined: &[],

@@ -1,0 +1,61 @@
+//! Counts the bytes of the inserts that this node has admitted, so that it knows which of them a report cannot include yet.
+
+use beam_wire::LogIndex;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+/// Its sums only grow.
+#[derive(Default)]
+pub(super) struct Ledger(Mutex<(u64, Position)>);
+
+/// The appends that have ended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Position {
+    /// Their bytes.
+    pub appended_bytes: u64,
+    /// A view that has applied this entry has them all.
+    pub newest: LogIndex,
+}
+
+/// An insert on its way to the log. Its append ends when this is dropped.
+pub(crate) struct Admitted {
+    ledger: Arc<Ledger>,
+    bytes: u64,
+    index: LogIndex,
+}
+
+impl Ledger {
+    pub fn admit(self: &Arc<Self>, bytes: u64) -> Admitted {
+        self.sums().0 += bytes;
+        Admitted { ledger: self.clone(), bytes, index: LogIndex(0) }
+    }
+
+    pub fn admitted_bytes(&self) -> u64 {
+        self.sums().0
+    }
+
+    pub fn position(&self) -> Position {
+        self.sums().1
+    }
+
+    fn sums(&self) -> MutexGuard<'_, (u64, Position)> {
+        self.0.lock().expect("no holder panics")
+    }
+}
+
+impl Admitted {
+    /// The insert is in the log.
+    pub fn appended_at(mut self, index: LogIndex) {
+        self.index = index;
+    }
+}
+
+impl Drop for Admitted {
+    fn drop(&mut self) {
+        let position = &mut self.ledger.sums().1;
+        position.appended_bytes += self.bytes;
+        // Not the highest index so far: a recovery may have taken that back.
+        if self.index > LogIndex(0) {
+            position.newest = self.index;
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! Refuses inserts before a disk is full, while deletes, drops, erases and settings still pass.
+//!
+//! Replicas have the same data, so they fill together, and the drop that would free them must first pass all entries before it. So
+//! this node asks the log nodes and the views for their room, and admits an insert only if it fits on the last replica of each range,
+//! and on a majority of the log nodes. Between two reports, a [`ledger`] counts what it has admitted itself. The reserves of the disks
+//! cover what other api nodes admit meanwhile.
+//!
+//! The same reports give the size of a database for its [`quota`], and the [`uncommitted`] transactions whose parts take room.
+//!
+//! All of it is approximate. No verdict depends on it, and a node that does not report is taken to have room.
+
+mod ledger;
+mod limits;
+mod quota;
+pub(crate) mod uncommitted;
+
+pub(crate) use ledger::Admitted;
+pub(crate) use quota::Quota;
+
+use beam_wire::env::{Env, Watched};
+use beam_wire::message::space::{NodeSpace, NodeSpaceReply, no_room};
+use beam_wire::probe::{Branch, Bug, is_planted, reached};
+use beam_wire::quic::{Directory, Lane, NodeAddress, Peers};
+use beam_wire::{CallError, DatabaseId, Name, Role};
+use futures::future::join_all;
+use ledger::Ledger;
+use limits::{Limits, Report};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+/// How often the nodes are asked while this one admits inserts, and while it does not.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+const IDLE_ASK_EVERY: Duration = Duration::from_secs(5);
+/// The shortest pause between two rounds, when inserts wait for a newer report.
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(50);
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+/// How long an insert that may not fit waits until the views have applied those before it.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// What this node knows of the disks of the cluster.
+pub(crate) struct Space {
+    env: Env,
+    peers: Peers,
+    directory: Directory,
+    datacenter: Name,
+    ledger: Arc<Ledger>,
+    known: Watched<Known>,
+    /// An insert waits for a newer report.
+    wanted: Notify,
+}
+
+#[derive(Default)]
+struct Known {
+    /// When the nodes were asked.
+    asked: Option<Instant>,
+    reports: BTreeMap<Name, Report>,
+    limits: Limits,
+}
+
+impl Space {
+    pub fn new(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> Space {
+        let (ledger, known, wanted) = Default::default();
+        Space { env: env.clone(), peers, directory, datacenter, ledger, known, wanted }
+    }
+
+    /// Admits an entry that inserts so many bytes of facts, before compression. They count until the views have applied the entry.
+    pub async fn admit(&self, bytes: u64, deadline: Instant) -> Result<Admitted, CallError> {
+        let began = self.env.now();
+        let until = deadline.min(began + WAIT_MAX);
+        loop {
+            let version = self.known.version();
+            let (shortage, is_fresh) = self.known.read(|known| {
+                let is_fresh = known.asked.is_some_and(|asked| asked + ASK_EVERY >= began);
+                (known.limits.shortage(self.ledger.admitted_bytes(), bytes), is_fresh)
+            });
+            let Some(shortage) = shortage.filter(|_| !is_planted(Bug::InsertsFillViews)) else {
+                return Ok(self.ledger.admit(bytes));
+            };
+            if shortage.is_certain && is_fresh || self.env.now() >= until {
+                reached(Branch::InsertsRefused);
+                return Err(no_room(shortage));
+            }
+            self.wanted.notify_one();
+            let _timed_out = self.env.timeout_at(until, self.known.changed_since(version)).await;
+        }
+    }
+
+    /// Whether the disk of a log node is so full that the log should retain no more than it must.
+    pub fn is_log_short(&self) -> bool {
+        let is_short = |report: &Report| report.reply.log.is_some_and(|room| room.for_inserts() < room.reserve_bytes);
+        self.known.read(|known| known.reports.values().any(is_short))
+    }
+
+    /// Runs without end.
+    pub async fn ask_regularly(self: Arc<Self>) {
+        loop {
+            let (asked, before) = (self.env.now(), self.ledger.position());
+            let replies = self.ask(self.nodes([Role::Log, Role::View]), None).await;
+            self.known.update(|known| {
+                let report = |(node, reply): (Name, NodeSpaceReply)| {
+                    let report = Report::new(reply, before, known.reports.get(&node));
+                    (node, report)
+                };
+                let reports = replies.into_iter().map(report).collect();
+                let log_nodes = self.directory.nodes_everywhere(Role::Log).len();
+                *known = Known { asked: Some(asked), limits: Limits::of(&reports, log_nodes), reports };
+            });
+
+            self.env.sleep(ASK_AGAIN_AFTER).await;
+            while self.env.timeout(ASK_EVERY, self.wanted.notified()).await.is_err() {
+                if self.ledger.admitted_bytes() > before.appended_bytes || self.env.now() >= asked + IDLE_ASK_EVERY {
+                    break;
+                }
+            }
+        }
+    }
+
+    fn nodes(&self, roles: impl IntoIterator<Item = Role>) -> Vec<NodeAddress> {
+        let all = roles.into_iter().flat_map(|role| self.directory.nodes_everywhere(role));
+        BTreeMap::from_iter(all.map(|address| (address.node.clone(), address))).into_values().collect()
+    }
+
+    /// The replies of the nodes that respond.
+    async fn ask(&self, nodes: Vec<NodeAddress>, database: Option<DatabaseId>) -> Vec<(Name, NodeSpaceReply)> {
+        let deadline = self.env.now() + ANSWER_WITHIN;
+        let ask = |address: NodeAddress| async move {
+            let asking = async {
+                self.peers.peer(&address.target(), Lane::Calls).await?.ask(&NodeSpace { database }, deadline).await
+            };
+            let reply = self.env.timeout_at(deadline, asking).await.ok()?.ok()?;
+            Some((address.node, reply))
+        };
+        join_all(nodes.into_iter().map(ask)).await.into_iter().flatten().collect()
+    }
+}

@@ -1,0 +1,109 @@
+//! The leader hands queued proposals to openraft, as far as its [backlog](super::backlog) has room.
+
+use super::backlog::{Copy, Generation, Key, key_of};
+use super::queue::Queued;
+use super::{Appends, REFUSED_PAUSE};
+use crate::error::{LogCallError, stopped};
+use crate::types::LogCommand;
+use beam_remote::log::pipeline::{Class, InFlight};
+use beam_wire::Timestamp;
+use beam_wire::command::Stamp;
+use beam_wire::message::log::Proposal;
+use beam_wire::probe::{Branch, reached};
+use futures::StreamExt;
+use openraft::errors::ClientWriteError;
+use std::time::Duration;
+
+/// The size limit of a batch to openraft, unless one proposal alone is larger: about one flush.
+const BATCH_BYTES_MAX: usize = 1 << 20;
+/// How long bulk entries may delay a small one, beyond the time of one entry on the link.
+const QUEUE_TARGET: Duration = Duration::from_millis(100);
+/// How long proposals wait for room before the node looks whether it still leads.
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+
+impl Appends {
+    /// Proposes one batch, or waits a moment for room. The answers arrive in a task of their own.
+    pub(super) async fn propose(&self) -> Result<(), LogCallError> {
+        let Appends { group, backlog, readiness, .. } = self;
+        let generation = Generation { vote: readiness.store.vote(), newest_mark: readiness.store.newest_mark() };
+        let version = backlog.version();
+        let room_bytes = backlog.room(self.class, generation);
+        if room_bytes == 0 {
+            let _timed_out = group.env.timeout(LOOK_EVERY, backlog.changed_since(version)).await;
+            return Ok(());
+        }
+
+        let taken = self.line().take(room_bytes.min(BATCH_BYTES_MAX));
+        let batch = Vec::from_iter(taken.into_iter().filter_map(|queued| self.unless_copied(queued, generation)));
+        if batch.is_empty() {
+            return Ok(());
+        }
+        let time = readiness.store.advance_time(self.clocks.now(&group.env));
+        let commands: Vec<LogCommand> = batch.iter().map(|(queued, _)| command(&queued.proposal, time)).collect();
+        let proposed = backlog.add(batch.iter().map(|(queued, _)| queued.bytes()).sum());
+        let mut answers = group.raft.client_write_many(commands).await.map_err(stopped)?;
+
+        let appends = self.clone();
+        let answering = async move {
+            let mut undecided = Vec::new();
+            for (queued, key) in batch {
+                // openraft has stopped, and so does this node.
+                let Some(Ok(answer)) = answers.next().await else { return };
+                if let Some(key) = key {
+                    appends.backlog.settle(key, answer.as_ref().ok().map(|written| written.response));
+                }
+                match answer {
+                    Ok(written) => queued.answer(Ok(written.response)),
+                    // This node is not the leader, or not yet, or no longer: the queue finds the leader.
+                    Err(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
+                        undecided.push(queued);
+                    }
+                    Err(e @ (ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_))) => {
+                        unreachable!("a plain write neither changes members nor has preconditions: {e}")
+                    }
+                }
+            }
+            appends.backlog.remove(proposed, undecided.is_empty().then(|| appends.horizon()));
+            if !undecided.is_empty() {
+                appends.line().pause(appends.group.env.now() + REFUSED_PAUSE);
+                appends.line().put_back(undecided.into_iter());
+            }
+        };
+        group.env.tasks().serve("log.append.answers", answering).detach();
+        Ok(())
+    }
+
+    /// Returns a proposal that must be appended, with its key if it is a bulk entry. One whose copy is in the log gets that index.
+    fn unless_copied(&self, queued: Queued, generation: Generation) -> Option<(Queued, Option<Key>)> {
+        if self.class == Class::Small {
+            return Some((queued, None));
+        }
+        let key = key_of(&queued.proposal.body, generation);
+        match self.backlog.claim(key) {
+            None => return Some((queued, Some(key))),
+            Some(Copy::Committed(index)) => {
+                reached(Branch::CopyReused);
+                queued.answer(Ok(index));
+            }
+            Some(Copy::Proposed) => {
+                let appends = self.clone();
+                let waiting = async move {
+                    appends.backlog.settled(key).await;
+                    appends.line().put_back([queued].into_iter());
+                };
+                self.group.env.tasks().serve("log.append.copy", waiting).detach();
+            }
+        }
+        None
+    }
+
+    /// How long a commit may take before the backlog shrinks. A heartbeat covers a round trip, and an entry may wait for two writes.
+    fn horizon(&self) -> Duration {
+        self.group.timers().heartbeat + self.readiness.store.usual_write_time() * 2 + QUEUE_TARGET
+    }
+}
+
+fn command(proposal: &Proposal, time: Timestamp) -> LogCommand {
+    let origin = proposal.origin.clone().expect("the queue gives every proposal an origin");
+    LogCommand::Data { origin, body: Stamp::with_time(&proposal.body, time) }
+}

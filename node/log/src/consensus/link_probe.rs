@@ -1,0 +1,114 @@
+//! Probes: whether the links of a voter carry entries, and not only keepalives.
+//!
+//! A probe sends some bytes to another voter, which answers with a few full packets. It passes if that ends in time. Probes use the
+//! lane of bulk data, so one that is stuck holds up neither votes nor entries.
+
+use super::group::Group;
+use super::network::{HeartbeatBody, Network, encode};
+use super::quorum::is_majority;
+use crate::types::LogNode;
+use beam_wire::codec;
+use beam_wire::error::{CallError, Code};
+use beam_wire::ids::Name;
+use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use beam_wire::quic::{CallOptions, Handle, Lane};
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use openraft::async_runtime::WatchReceiver;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The smallest probe, and the size of each answer and of each item: a dozen full packets.
+pub(super) const BYTES_MIN: u32 = 16 << 10;
+/// The largest probe. A link that carries it in time has about 100 Mbit/s.
+pub(super) const BYTES_MAX: u32 = 16 << 20;
+/// A probe must end within this time and [`ROUND_TRIPS`], in which the window of a connection opens.
+pub(super) const WITHIN: Duration = Duration::from_secs(1);
+const ROUND_TRIPS: u32 = 4;
+
+static FILLING: [u8; BYTES_MIN as usize] = [0; BYTES_MIN as usize];
+
+/// A leader asks a voter whether it would be a sound leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Examination {
+    /// The leader commits nothing. Probes of this size must pass to a majority without it.
+    InPlaceOfSender { bytes: u32 },
+    /// The leader is about to hand over to the voter, for no other reason than its preferred datacenter.
+    BeforeTransfer,
+}
+
+/// The time that a probe may take.
+pub(super) fn time_limit(group: &Group) -> Duration {
+    WITHIN + group.timers().heartbeat * ROUND_TRIPS
+}
+
+/// Probes the links to the other voters, except for one, until a majority has passed. Otherwise returns those that have failed.
+pub(super) async fn reaches_majority(
+    group: &Group,
+    network: &Network,
+    bytes: u32,
+    except: Option<u64>,
+) -> Result<(), Vec<Name>> {
+    let voters = group.raft.server_metrics().borrow_watched().membership_config.membership().get_joint_config().clone();
+    let mut unproven: BTreeMap<u64, LogNode> = group.other_voters();
+    let probe_of = |(id, voter): (u64, LogNode)| async move {
+        let probed = group.env.timeout(time_limit(group), probe(network, id, &voter.node, bytes)).await;
+        // A node of an earlier version refuses the call, which shows nothing of its link.
+        probed.is_ok_and(|probed| probed.err().is_none_or(|error| error.code == Code::Invalid)).then_some(id)
+    };
+    let mut probes: FuturesUnordered<_> =
+        unproven.clone().into_iter().filter(|(id, _)| Some(*id) != except).map(probe_of).collect();
+
+    while !is_majority(&voters, |id| !unproven.contains_key(id)) {
+        match probes.next().await {
+            Some(Some(passed)) => drop(unproven.remove(&passed)),
+            Some(None) => {}
+            None => return Err(unproven.into_values().map(|voter| voter.node).collect()),
+        }
+    }
+    Ok(())
+}
+
+async fn probe(network: &Network, id: u64, node: &Name, bytes: u32) -> Result<(), CallError> {
+    let peer = network.peer(node, Lane::Bulk).await?;
+    let open = RaftHeartbeat { envelope: network.envelope(node, id), body: encode(&HeartbeatBody::Probe) };
+    let (mut items, mut replies) = peer.call(&open, CallOptions::default()).await?.split();
+    let sending = async {
+        for _ in 0..bytes.min(BYTES_MAX).div_ceil(BYTES_MIN) {
+            items.send(&filling()).await?;
+        }
+        items.finish().await
+    };
+    // If the voter has refused the call, its reason is in the replies.
+    let sent = sending.await;
+    replies.next().await?;
+    sent
+}
+
+/// Serves a probe.
+pub(super) async fn answer(mut call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
+    while call.item().await?.is_some() {}
+    call.reply(&filling()).await
+}
+
+fn filling() -> RaftBytes {
+    RaftBytes(Bytes::from_static(&FILLING))
+}
+
+/// Asks a voter whether it would be a sound leader.
+pub(super) async fn examine(
+    group: &Group,
+    network: &Network,
+    (id, voter): (u64, &LogNode),
+    examination: Examination,
+    lane: Lane,
+) -> Result<bool, CallError> {
+    let body = encode(&HeartbeatBody::Examine(examination));
+    let call = RaftHeartbeat { envelope: network.envelope(&voter.node, id), body };
+    let deadline = group.env.now() + time_limit(group) + group.timers().election_max;
+    let asking = async { network.peer(&voter.node, lane).await?.ask(&call, deadline).await };
+    let timed_out = |_| CallError::elsewhere(Code::Deadline, format!("{voter} has not reported on its links"));
+    Ok(codec::decode(&group.env.timeout_at(deadline, asking).await.map_err(timed_out)??.0)?)
+}

@@ -1,0 +1,220 @@
+//! A leader must commit. Keepalives do not show that it does: they also pass a link that is thin, or that drops large packets.
+//!
+//! A leader is *stalled* if an entry has waited for a majority for two seconds, or if a follower's proposals have. It then compares its
+//! links with those of the other voters, by [probes](super::link_probe) of four times the bytes that it moves in a second:
+//!
+//! | its own probes | those between the other voters | what it does |
+//! | --- | --- | --- |
+//! | pass | | It stays: the cause is elsewhere, such as in the disks of the followers. |
+//! | fail | fail | It stays: every leader would be as slow. |
+//! | fail | pass | It falls silent, so that the others replace it, and is [unfit](super::fitness) until its own probes pass. |
+//!
+//! So leadership moves only to links that have just proved to be much better, and does not bounce.
+
+use super::commits::Commits;
+use super::fitness::SlowLinks;
+use super::group::{Group, names};
+use super::leadership::Leadership;
+use super::link_probe::{self, Examination, reaches_majority};
+use super::network::{HeartbeatBody, Network, QUICK, encode};
+use crate::append::backlog::Backlog;
+use crate::storage::store::LogStore;
+use beam_wire::ids::Name;
+use beam_wire::message::log::STALLED_LEADER;
+use beam_wire::message::raft::RaftHeartbeat;
+use beam_wire::probe::{Branch, Bug, is_planted, reached};
+use beam_wire::quic::{Lane, Peer};
+use beam_wire::resilience::Backoff;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// See the top of this file. With the probes and an election, a leader is replaced within five seconds.
+pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The speed of the links is that of the last looks: of one second.
+const SPEED_LOOKS: usize = 4;
+/// Other links must be so many times as fast.
+const BETTER_BY: u64 = 4;
+/// The pause between two examinations after which the leader has stayed, and between two probes of an unfit voter. Probes fill a link.
+const BETWEEN_PROBES: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(30));
+/// A leader that steps down is silent for this many leases at most. It goes on if no other has been elected by then.
+const SILENT_LEASES: u32 = 8;
+
+/// What the search for stalls needs.
+pub(crate) struct Stalls {
+    pub group: Group,
+    pub network: Network,
+    pub store: LogStore,
+    pub leadership: Arc<Leadership>,
+    pub commits: Arc<Commits>,
+    pub backlog: Arc<Backlog>,
+}
+
+/// The state of a leader at one moment.
+struct Look {
+    at: Instant,
+    last_index: Option<u64>,
+    /// What each voter has acknowledged on the connection for entries.
+    acknowledged_bytes: BTreeMap<Name, u64>,
+}
+
+impl Stalls {
+    pub async fn run(self) {
+        loop {
+            self.group.env.sleep(LOOK_EVERY).await;
+            if self.group.is_leader() && !is_planted(Bug::LeaderJudgedByKeepalives) {
+                self.watch_as_leader().await;
+                self.leadership.fitness().stall = None;
+            }
+            self.wait_until_fit().await;
+        }
+    }
+
+    /// Returns when this node no longer leads.
+    async fn watch_as_leader(&self) {
+        let env = &self.group.env;
+        let mut looks: VecDeque<Look> = VecDeque::new();
+        let mut pause = BETWEEN_PROBES;
+        // Until when the last examination holds, unless the links fall far below the speed that they had then.
+        let mut examined: Option<(Instant, u64)> = None;
+        self.leadership.take_complaint();
+        while self.group.is_leader() {
+            // An entry of the oldest look that is kept has waited for at least `STALLED_AFTER`.
+            looks.push_back(self.look());
+            while looks.get(1).is_some_and(|look| env.now() >= look.at + STALLED_AFTER) {
+                looks.pop_front();
+            }
+            let oldest = looks.front().filter(|look| env.now() >= look.at + STALLED_AFTER);
+            let is_stalled = oldest.is_some_and(|look| look.last_index > self.commits.newest());
+            let bytes_per_second = speed(&looks);
+            self.leadership.fitness().stall = is_stalled.then(|| self.describe(&looks));
+
+            let has_complaint = self.leadership.take_complaint();
+            let is_due = examined.is_none_or(|(until, then)| env.now() >= until || bytes_per_second * BETTER_BY < then);
+            if (is_stalled || has_complaint) && is_due {
+                // The way in which entries are stuck may hold up other calls on their connection, too.
+                let lane = if is_stalled { QUICK } else { Lane::Raft };
+                if let Some(slow_links) = self.examine(bytes_per_second, lane).await {
+                    return self.step_down(slow_links).await;
+                }
+                examined = Some((env.now() + pause.jittered(|n| env.random_below(n)), bytes_per_second));
+            } else if !is_stalled && examined.is_some_and(|(until, _)| env.now() >= until + STALLED_AFTER * 2) {
+                (examined, pause) = (None, BETWEEN_PROBES);
+            }
+            env.sleep(LOOK_EVERY).await;
+        }
+    }
+
+    fn look(&self) -> Look {
+        let acknowledged = |(node, peer): (Name, Peer)| (node, peer.bytes_acknowledged());
+        Look {
+            at: self.group.env.now(),
+            last_index: self.store.state().last.map(|id| id.index),
+            acknowledged_bytes: self.connections().into_iter().map(acknowledged).collect(),
+        }
+    }
+
+    /// The open connections on which entries go to the other voters.
+    fn connections(&self) -> BTreeMap<Name, Peer> {
+        let open = |node: Name| {
+            let peer = self.network.peer(&node, Lane::Raft).now_or_never()?.ok()?;
+            Some((node, peer))
+        };
+        self.group.other_voters().into_values().filter_map(|voter| open(voter.node)).collect()
+    }
+
+    fn describe(&self, looks: &VecDeque<Look>) -> String {
+        let link = |node: Name| format!("{} kbit/s to {node}", speed_to(looks, &node) * 8 / 1000);
+        let links = Vec::from_iter(self.group.other_voters().into_values().map(|voter| link(voter.node)));
+        format!(
+            "{STALLED_LEADER}: {} KiB wait for a majority, and it sends {}. Check those links, and the disks of those nodes",
+            self.backlog.bytes().div_ceil(1 << 10),
+            if links.is_empty() { "nothing".into() } else { links.join(", ") },
+        )
+    }
+
+    /// The links of this leader that are too slow, if another voter has better ones.
+    async fn examine(&self, bytes_per_second: u64, lane: Lane) -> Option<SlowLinks> {
+        let Stalls { group, network, .. } = self;
+        let bytes = u32::try_from(bytes_per_second * BETTER_BY * link_probe::WITHIN.as_secs()).ok();
+        let probe_bytes = bytes.filter(|bytes| *bytes <= link_probe::BYTES_MAX)?.max(link_probe::BYTES_MIN);
+
+        let voters = group.other_voters();
+        let examination = Examination::InPlaceOfSender { bytes: probe_bytes };
+        let ask = |(id, voter): (&u64, _)| link_probe::examine(group, network, (*id, voter), examination, lane);
+        let answers: FuturesUnordered<_> = voters.iter().map(ask).collect();
+        let has_better = answers.any(|answer| std::future::ready(answer == Ok(true)));
+        let (own, has_better) = futures::join!(reaches_majority(group, network, probe_bytes, None), has_better);
+
+        own.err().filter(|_| has_better && group.is_leader()).map(|to| SlowLinks { to, probe_bytes })
+    }
+
+    /// Sends nothing until another node leads. A transfer would wait for entries that do not arrive.
+    async fn step_down(&self, slow_links: SlowLinks) {
+        let Stalls { group, network, leadership, .. } = self;
+        reached(Branch::LeaderResigned);
+        tracing::warn!("this leader steps down: its links to {} are too slow for entries", names(&slow_links.to));
+        leadership.fitness().slow_links = Some(slow_links);
+        leadership.set_resigned(true);
+        network.set_muted(true);
+        self.connections().values().for_each(|peer| peer.close("the leader steps down"));
+
+        let until = group.env.now() + group.timers().election_max * SILENT_LEASES;
+        while group.is_leader() && group.env.now() < until {
+            group.env.sleep(group.options.keepalive).await;
+        }
+        network.set_muted(false);
+        leadership.set_resigned(false);
+    }
+
+    /// After a step down, probes the links until they pass, or until this node leads all the same.
+    async fn wait_until_fit(&self) {
+        let Stalls { group, network, leadership, .. } = self;
+        let mut pause = BETWEEN_PROBES;
+        let mut probe_at = group.env.now() + pause.jittered(|n| group.env.random_below(n));
+        loop {
+            let Some(probe_bytes) = leadership.fitness().slow_links.as_ref().map(|links| links.probe_bytes) else {
+                return;
+            };
+            let is_due = group.env.now() >= probe_at;
+            if group.is_leader() || is_due && reaches_majority(group, network, probe_bytes, None).await.is_ok() {
+                tracing::info!("this node can lead again");
+                leadership.fitness().slow_links = None;
+            } else if is_due {
+                probe_at = group.env.now() + pause.jittered(|n| group.env.random_below(n));
+            }
+            group.env.sleep(LOOK_EVERY).await;
+        }
+    }
+}
+
+/// The bytes that all voters together have acknowledged in a second.
+fn speed(looks: &VecDeque<Look>) -> u64 {
+    looks.back().map_or(0, |newest| newest.acknowledged_bytes.keys().map(|node| speed_to(looks, node)).sum())
+}
+
+fn speed_to(looks: &VecDeque<Look>, node: &Name) -> u64 {
+    let Some(newest) = looks.back() else { return 0 };
+    let older = &looks[looks.len().saturating_sub(SPEED_LOOKS + 1)];
+    let [now, before] = [newest, older].map(|look| look.acknowledged_bytes.get(node).copied().unwrap_or(0));
+    now.saturating_sub(before) * 1000 / (newest.at - older.at).as_millis().max(1) as u64
+}
+
+/// Reports to the leader that this follower's proposals get no answer. They may not even reach it.
+pub(crate) fn report(group: &Group, network: &Network, leader: u64, node: &Name) {
+    let call = RaftHeartbeat { envelope: network.envelope(node, leader), body: encode(&HeartbeatBody::Stalled) };
+    let (env, network, node) = (group.env.clone(), network.clone(), node.clone());
+    let reporting = async move {
+        let deadline = env.now() + STALLED_AFTER;
+        // In this direction, that lane carries only small answers.
+        let asking = async { network.peer(&node, Lane::Raft).await?.ask(&call, deadline).await };
+        if let Ok(Err(e)) = env.timeout_at(deadline, asking).await {
+            tracing::debug!("{node} has not heard that proposals are stuck: {e}");
+        }
+    };
+    group.env.tasks().serve("log.stalled", reporting).detach();
+}

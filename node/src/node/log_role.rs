@@ -1,0 +1,101 @@
+//! Runs the log role of a node, and opens the log again after its disk has failed.
+//!
+//! Many such errors pass: a limit of open files, a volume that was detached for a moment, one failed sync. Opening the log reads what
+//! the disk has really kept, as a restart does, so nothing that was not synced is taken for durable.
+
+use super::roles::Roles;
+use beam_disk::Disk;
+use beam_log::{LogError, LogOptions, LogRole};
+use beam_wire::CallError;
+use beam_wire::env::{Env, Watched};
+use beam_wire::message::log::DAMAGED_LOG;
+use beam_wire::probe::{Branch, Bug, is_planted, reached};
+use beam_wire::quic::{Directory, Peers};
+use beam_wire::resilience::Backoff;
+use bytes::Bytes;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The pause before the log is opened again.
+const BETWEEN_ATTEMPTS: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(10));
+/// The pauses begin anew when the role has run for this long.
+const STABLE_AFTER: Duration = Duration::from_secs(60);
+
+/// What the log role starts with.
+pub(super) struct LogStart {
+    pub env: Env,
+    pub options: LogOptions,
+    pub peers: Peers,
+    pub directory: Directory,
+    pub disk: Arc<dyn Disk>,
+    pub genesis: Bytes,
+    pub roles: Arc<Roles>,
+    pub restart: Arc<Watched<Option<String>>>,
+}
+
+impl LogStart {
+    /// Starts the role, or notes why its disk keeps it out of service. Damaged files count as that only `despite_damage`.
+    pub async fn start(self, despite_damage: bool) -> Result<(), LogError> {
+        let role = self.open(despite_damage).await?;
+        self.env.clone().tasks().own("node.log", self.keep_running(role)).detach();
+        Ok(())
+    }
+
+    async fn open(&self, despite_damage: bool) -> Result<Result<Arc<LogRole>, CallError>, LogError> {
+        let LogStart { env, options, peers, directory, disk, genesis, roles, .. } = self;
+        let starting =
+            LogRole::start(env, options.clone(), peers.clone(), directory.clone(), disk.clone(), genesis.clone());
+        let role = match starting.await {
+            Ok(role) => Ok(role),
+            Err(error) => Err(error.outage(despite_damage).ok_or(error)?),
+        };
+        if let Err(refusal) = &role
+            && roles.running().log_outage.as_ref() != Some(refusal)
+        {
+            tracing::error!("{}", refusal.message);
+        }
+        roles.start(|running| (running.log, running.log_outage) = (role.clone().ok(), role.clone().err()));
+        Ok(role)
+    }
+
+    /// Ends only with an error that is not of the disk.
+    async fn keep_running(self, mut role: Result<Arc<LogRole>, CallError>) -> Result<(), LogError> {
+        let mut pause = BETWEEN_ATTEMPTS;
+        loop {
+            let began = self.env.now();
+            let refusal = match role {
+                Ok(role) => self.until_failed(role).await,
+                Err(refusal) => refusal,
+            };
+            if refusal.message.contains(DAMAGED_LOG) || is_planted(Bug::LogStaysClosed) {
+                return std::future::pending().await;
+            }
+            if self.env.now() >= began + STABLE_AFTER {
+                pause.reset();
+            }
+            self.env.sleep(pause.pause()).await;
+
+            // Dropping the role closes its files.
+            self.roles.start(|running| (running.log, running.log_outage) = (None, Some(refusal)));
+            role = self.open(true).await?;
+            if role.is_ok() {
+                reached(Branch::LogReopened);
+                tracing::warn!("the log role is in service again");
+                self.roles.start(|running| running.log_reopenings += 1);
+            }
+        }
+    }
+
+    /// Passes on the role's wish to restart the node, and returns when its disk has failed.
+    async fn until_failed(&self, role: Arc<LogRole>) -> CallError {
+        let restarting = async {
+            let why = role.restart().await;
+            self.restart.update(|restart| *restart = Some(why));
+            std::future::pending().await
+        };
+        tokio::select! { biased;
+            never = restarting => never,
+            refusal = role.failed() => refusal,
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Bulk writers follow the link: their bytes are in the log once, and small calls pass them.
+
+use super::{BATCH_BYTES, DATACENTERS, Site, facts, large_batch, load, mbit};
+use anyhow::{Result, ensure};
+use beam_client::Position;
+use beam_tests::{ms, seconds, with_large_stack};
+use beam_wire::Term;
+use beam_wire::env::sim::{Bottleneck, SimWorld};
+use futures::future::try_join_all;
+use std::time::Duration;
+
+const BATCHES: u64 = 16;
+const BYTES: usize = BATCHES as usize * BATCH_BYTES;
+
+/// What some work of [`BYTES`] has cost.
+#[derive(Debug)]
+struct Cost {
+    /// Its time, as a multiple of the time of its bytes at 20 Mbit/s.
+    time: f64,
+    slowest_small_call: Duration,
+}
+
+/// Fails if the work has caused an election, or has put its bytes into the log more than once.
+async fn measure(site: &Site, work: impl Future<Output = Result<()>>) -> Result<Cost> {
+    let (leader, before, began) = (site.leader().await?, site.log_bytes().await?, site.env.now());
+    let (done, slowest_small_call) = site.beside_small_calls(&DATACENTERS, work).await?;
+    done?;
+    let time = (site.env.now() - began).as_secs_f64() / (BYTES as f64 / mbit(20).bytes_per_second as f64);
+    let cost = Cost { time, slowest_small_call };
+
+    let in_log = (site.log_bytes().await? - before) as f64 / BYTES as f64;
+    println!("{cost:?}, {in_log:.2} times in the log");
+    ensure!((0.99..1.1).contains(&in_log), "the bytes are {in_log:.2} times in the log: {cost:?}");
+    ensure!(site.leader().await? == leader, "the leader has changed: {cost:?}");
+    Ok(cost)
+}
+
+fn run<F: Future<Output = Result<()>>>(seed: u64, story: impl FnOnce(Site) -> F + Send + 'static) {
+    with_large_stack(move || SimWorld::run(seed, async |world| story(Site::start(world).await?).await));
+}
+
+#[test]
+fn a_load_takes_about_the_time_of_its_bytes() {
+    for datacenter in ["va", "ie"] {
+        run(1, async move |site| {
+            site.limit_links(mbit(20));
+            let cost = measure(&site, load(site.client(datacenter), BATCHES)).await?;
+            ensure!(cost.time < 1.7 && cost.slowest_small_call < ms(1500), "{datacenter}: {cost:?}");
+            Ok(())
+        });
+    }
+}
+
+/// The leader sends each entry twice over its uplink, whose router holds packets for a second.
+#[test]
+fn a_load_over_shared_uplinks_with_long_queues_causes_no_election() {
+    run(2, async |site| {
+        DATACENTERS.iter().for_each(|from| site.limit_uplink(from, Some(Bottleneck { queue: seconds(1), ..mbit(20) })));
+        let cost = measure(&site, load(site.client("or"), BATCHES)).await?;
+        ensure!(cost.time < 3.5 && cost.slowest_small_call < seconds(4), "{cost:?}");
+        Ok(())
+    });
+}
+
+/// As released clients do: all batches at once, each of them hedged and repeated on other api nodes.
+#[test]
+fn writers_that_hedge_and_retry_append_their_bytes_once() {
+    run(3, async |site| {
+        site.limit_links(mbit(20));
+        let client = site.client("va").within(seconds(2));
+        let write = async |seed| {
+            let (version, id) = site.client("va").new_id().await?;
+            let transact = large_batch(seed).build(version.epoch, id, version.index, Vec::new());
+            for _ in 0..60 {
+                if client.transact(transact.clone(), false).await.is_ok() {
+                    return Ok(());
+                }
+            }
+            anyhow::bail!("batch {seed} was never acknowledged")
+        };
+        let cost = measure(&site, async { try_join_all((0..BATCHES).map(write)).await.map(drop) }).await?;
+        ensure!(cost.slowest_small_call < seconds(3), "{cost:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn an_upload_and_a_large_update_follow_the_link() {
+    run(4, async |site| {
+        site.limit_links(mbit(20));
+        let client = site.client("or");
+        let upload = async {
+            let mut bulk = client.bulk().await?;
+            for fact in facts(0, BYTES / 10_000, 10_000) {
+                bulk.insert(fact, None).await?;
+            }
+            Ok(bulk.commit().await.map(drop)?)
+        };
+        let cost = measure(&site, upload).await?;
+        ensure!(cost.time < 1.7 && cost.slowest_small_call < ms(1500), "{cost:?}");
+
+        let update = "INSERT { ?s <urn:longer> ?longer } WHERE { ?s <urn:text> ?text FILTER(STRLEN(?text) > 100) \
+                      BIND(CONCAT('>', ?text) AS ?longer) }";
+        let cost = measure(&site, async { Ok(client.update(update).await.map(drop)?) }).await?;
+        ensure!(cost.time < 2.0 && cost.slowest_small_call < ms(1500), "{cost:?}");
+        Ok(())
+    });
+}
+
+/// The log gives equal parts one index, which a commit may name only once.
+#[test]
+fn a_transaction_may_have_equal_parts() {
+    run(5, async |site| {
+        let (client, graph) = (site.client("va"), Term::Iri("urn:graph".into()));
+        let mut bulk = client.bulk().await?;
+        for _ in 0..3 {
+            for fact in facts(0, 10, 10_000) {
+                bulk.insert(fact, Some(graph.clone())).await?;
+            }
+            bulk.flush().await?;
+        }
+        bulk.commit().await?;
+        let found = client.query_all("SELECT ?s { GRAPH <urn:graph> { ?s ?p ?o } }", Position::Latest).await?;
+        ensure!(found.rows.len() == 10);
+        ensure!(site.log_bytes().await? < 150_000, "the part is in the log twice");
+        Ok(())
+    });
+}

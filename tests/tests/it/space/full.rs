@@ -1,0 +1,144 @@
+//! Inserts are refused before a disk or a quota is full, and all that makes room goes on.
+
+use super::{Site, TEXT_BYTES, fact, graph, insert, refusal, run};
+use anyhow::{Context, Result, bail, ensure};
+use beam_client::{Builder, Client, Position};
+use beam_testbed::eventually;
+use beam_tests::seconds;
+use beam_wire::message::vitals::ApiReady;
+
+const DISK_BYTES: u64 = 8 << 20;
+
+/// Gives these views small disks.
+async fn shrink(site: &Site, is_small: fn(&str) -> bool) {
+    for view in site.views().iter().filter(|view| is_small(view.as_str())) {
+        site.cluster.set_view_disk_size(view, Some(DISK_BYTES));
+    }
+    site.env.sleep(seconds(7)).await;
+}
+
+/// Inserts until that is refused. Returns how many facts were taken, and the message.
+async fn fill(client: &Client) -> Result<(u64, String)> {
+    for number in 0..4 * DISK_BYTES / TEXT_BYTES as u64 {
+        if let refused @ Err(_) = insert(client, number).await {
+            return Ok((number, refusal(refused)?));
+        }
+    }
+    bail!("no insert was refused")
+}
+
+async fn inserts_resume(client: &Client) -> Result<()> {
+    let inserts = async || Ok(insert(client, u64::MAX).await);
+    eventually("inserts resume").within(seconds(60)).every_ms(1000).sees(inserts, Result::is_ok).await??;
+    Ok(())
+}
+
+#[test]
+fn full_views_refuse_inserts_until_something_is_removed() {
+    for (seed, removal) in
+        [(1, "DROP GRAPH <urn:graph>"), (2, "DELETE WHERE { GRAPH ?g { ?s <urn:text> ?o } }"), (3, "")]
+    {
+        run(seed, async move |site| {
+            site.admin.create_database("tenant").await?;
+            let tenant = site.admin.database("tenant");
+            shrink(&site, |_| true).await;
+
+            let (_, message) = fill(&tenant).await?;
+            ensure!(message.contains("view-va-") && message.contains("drop a graph or a database"), "{message}");
+            site.env.sleep(seconds(3)).await;
+            ensure!(site.used_bytes() > DISK_BYTES / 2, "refused at {} bytes", site.used_bytes());
+            site.ensure_readable().await?;
+            site.admin.check_ready(ApiReady::Read(Position::Latest)).await?;
+
+            match removal {
+                "" => drop(site.admin.drop_database("tenant").await?),
+                update => drop(tenant.update(update).await?),
+            }
+            inserts_resume(&site.admin).await.context(removal)?;
+            site.admin.check_ready(ApiReady::Write).await?;
+            ensure!(site.used_bytes() < DISK_BYTES / 2, "{removal}: {} bytes are left", site.used_bytes());
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn a_transaction_that_is_larger_than_the_disks_is_refused_and_leaves_nothing() {
+    run(4, async |site| {
+        shrink(&site, |_| true).await;
+        let upload = async {
+            let mut bulk = site.admin.bulk().await?;
+            for number in 0..4 * DISK_BYTES / TEXT_BYTES as u64 {
+                bulk.insert(fact(number), graph()).await?;
+            }
+            bulk.commit().await
+        };
+        refusal(upload.await)?;
+        site.ensure_readable().await?;
+
+        inserts_resume(&site.admin).await?;
+        site.env.sleep(seconds(30)).await;
+        ensure!(site.used_bytes() < DISK_BYTES / 8, "{} bytes are left", site.used_bytes());
+        Ok(())
+    });
+}
+
+#[test]
+fn inserts_go_on_while_each_partition_has_a_replica_with_room() {
+    run(5, async |site| {
+        shrink(&site, |view| view.ends_with('a')).await;
+        for number in 0..3 * DISK_BYTES / TEXT_BYTES as u64 {
+            insert(&site.admin, number).await?;
+        }
+        site.ensure_readable().await
+    });
+}
+
+#[test]
+fn a_quota_limits_only_its_database_and_only_inserts() {
+    const QUOTA_BYTES: u64 = 1 << 20;
+    run(6, async |site| {
+        site.admin.create_database("tenant").await?;
+        let tenant = site.admin.database("tenant");
+        tenant.set_quota(Some(QUOTA_BYTES)).await?;
+
+        let (taken, message) = fill(&tenant).await?;
+        ensure!(message.contains("`beam config set quota SIZE --database tenant`"), "{message}");
+        let taken_bytes = taken * TEXT_BYTES as u64;
+        ensure!((QUOTA_BYTES / 4..QUOTA_BYTES * 2).contains(&taken_bytes), "{taken_bytes} bytes were taken");
+        insert(&site.admin, 0).await?;
+
+        let mut deletes = Builder::new();
+        (0..taken).try_for_each(|number| deletes.delete(fact(number), graph()))?;
+        tenant.write(deletes).await?;
+        inserts_resume(&tenant).await?;
+
+        fill(&tenant).await?;
+        tenant.set_quota(None).await?;
+        insert(&tenant, u64::MAX - 1).await?;
+        Ok(())
+    });
+}
+
+/// Another program has filled the disks, so the views apply nothing.
+#[test]
+fn the_checks_fail_while_no_view_reaches_the_latest_version() {
+    run(7, async |site| {
+        let (client, views) = (site.admin.within(seconds(2)), site.views());
+        views.iter().for_each(|view| site.cluster.set_view_disk_full(view, true));
+        let is_behind = async || {
+            let _taken_or_not = insert(&client, site.env.random_u64()).await;
+            Ok(site.ensure_readable().await.is_err())
+        };
+        eventually("the views have stopped").within(seconds(60)).sees(is_behind, |is_behind| *is_behind).await?;
+
+        client.version_of(Position::Latest).await?;
+        client.check_ready(ApiReady::Read(Position::Recent)).await?;
+        ensure!(client.check_ready(ApiReady::Read(Position::Latest)).await.is_err());
+        ensure!(client.check_ready(ApiReady::Write).await.is_err());
+
+        views.iter().for_each(|view| site.cluster.set_view_disk_full(view, false));
+        inserts_resume(&client).await?;
+        Ok(site.admin.check_ready(ApiReady::Write).await?)
+    });
+}

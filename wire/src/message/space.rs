@@ -1,0 +1,87 @@
+//! The room on the disks of a node, by which api nodes refuse inserts before a disk is full.
+
+use super::view::Served;
+use crate::ids::{LogIndex, TransactionId};
+use crate::{CallError, Code, DatabaseId};
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// The parts of a transaction are released when it has got no further one for this long, while the log worked.
+pub const ABANDONED_AFTER: Duration = Duration::from_secs(240);
+/// A writer that pauses keeps its parts by appending an empty one this often.
+pub const RENEW_EVERY: Duration = Duration::from_secs(60);
+
+/// How the message of a write begins that is refused for a full disk or a quota. Nothing was written.
+const NO_ROOM: &str = "insufficient storage";
+
+/// The refusal of a write that inserts facts.
+pub fn no_room(why: impl std::fmt::Display) -> CallError {
+    CallError::never(Code::Storage, format!("{NO_ROOM}: {why}"))
+}
+
+/// Whether an error with this code and message is [`no_room`].
+pub fn is_no_room(code: Code, message: &str) -> bool {
+    code == Code::Storage && message.contains(NO_ROOM)
+}
+
+/// Returns the room on the disks of a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeSpace {
+    /// The database whose size is wanted.
+    pub database: Option<DatabaseId>,
+}
+
+/// The room on the disks of a node. It is unknown where the node lacks the role, or the system does not report it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeSpaceReply {
+    /// The disk of the log.
+    pub log: Option<Room>,
+    /// The disk of the views.
+    pub views: Option<Room>,
+    /// The views that have data.
+    pub instances: Vec<ViewSpace>,
+}
+
+/// The free space of a disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Room {
+    /// What the node can still write.
+    pub free_bytes: u64,
+    /// What inserts must leave free, so that deletes, drops and merges can go on.
+    pub reserve_bytes: u64,
+}
+
+impl Room {
+    /// The bytes that inserts may still take.
+    pub fn for_inserts(self) -> u64 {
+        self.free_bytes.saturating_sub(self.reserve_bytes)
+    }
+}
+
+/// What one view holds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewSpace {
+    /// Its ranges.
+    pub serves: Vec<Served>,
+    /// The newest entry that it has applied.
+    pub applied: LogIndex,
+    /// The size of the live facts and the uncommitted parts of the database that the request names.
+    pub database_bytes: u64,
+    /// The oldest transactions that have parts and are not committed.
+    pub uncommitted: Vec<Uncommitted>,
+}
+
+/// A transaction that has parts in the log, and is not committed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Uncommitted {
+    /// Its database.
+    pub database: DatabaseId,
+    /// Its id.
+    pub id: TransactionId,
+    /// The entry of its newest part.
+    pub last: LogIndex,
+    /// The size of its parts.
+    pub bytes: u64,
+}
+
+call!(NodeSpace -> NodeSpaceReply);
