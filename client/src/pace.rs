@@ -18,12 +18,6 @@ const HEDGE: HedgePolicy = HedgePolicy {
     max: Duration::from_secs(5),
 };
 
-/// The same for the batches of a load and the parts of a large transaction. A late answer mostly means that a link or the views are
-/// slow, and a copy would add to their work. The loss of a node shows sooner, when its connection ends.
-const BULK_HEDGE: HedgePolicy = HedgePolicy { min: Duration::from_secs(5), max: Duration::from_secs(60), ..HEDGE };
-/// Until two of them are measured, the assumed latency is that of the largest entry at 2 Mbit/s.
-const BULK_LATENCY: LatencyOptions = LatencyOptions { assumed: Duration::from_secs(4), assumed_until: 2, ..LATENCY };
-
 /// Retries: 10 % of all calls, plus 5 per second. Unlimited retries would keep an overloaded cluster down.
 const RETRIES: BudgetOptions = BudgetOptions { per_thousand: 100, per_second: 5, reserve: 50 };
 
@@ -42,21 +36,11 @@ pub(crate) fn text_delay(text_bytes: usize) -> Duration {
     DELAY_PER_MIB / 16 * (text_bytes >> 16) as u32
 }
 
-/// Calls whose latencies are alike.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Calls {
-    Reads,
-    Writes,
-    /// The batches of loads, and the parts of large transactions.
-    Bulk,
-}
-
 /// The measured latencies, and the remaining budgets. Times are durations since the start of the client.
 #[derive(Debug)]
 pub(crate) struct Pace {
     reads: Latency,
     writes: Latency,
-    bulk: Latency,
     retries: Budget,
     hedges: Budget,
 }
@@ -75,7 +59,6 @@ impl Pace {
         Pace {
             reads: Latency::new(LATENCY),
             writes: Latency::new(LATENCY),
-            bulk: Latency::new(BULK_LATENCY),
             retries: Budget::new(RETRIES),
             hedges: Budget::new(HEDGES),
         }
@@ -88,21 +71,13 @@ impl Pace {
     }
 
     /// Records the latency of a response.
-    pub(crate) fn answered(&mut self, calls: Calls, took: Duration) {
-        match calls {
-            Calls::Reads => self.reads.record(took),
-            Calls::Writes => self.writes.record(took),
-            Calls::Bulk => self.bulk.record(took),
-        }
+    pub(crate) fn answered(&mut self, writes: bool, took: Duration) {
+        if writes { &mut self.writes } else { &mut self.reads }.record(took);
     }
 
     /// How long to wait for a response before the request is also sent to another node.
-    pub(crate) fn hedge_delay(&self, calls: Calls) -> Duration {
-        match calls {
-            Calls::Reads => HEDGE.delay(&self.reads),
-            Calls::Writes => HEDGE.delay(&self.writes),
-            Calls::Bulk => BULK_HEDGE.delay(&self.bulk),
-        }
+    pub(crate) fn hedge_delay(&self, writes: bool) -> Duration {
+        HEDGE.delay(if writes { &self.writes } else { &self.reads })
     }
 
     /// Takes an extra request from the budget; or returns when to try again.
@@ -132,17 +107,17 @@ mod tests {
     #[test]
     fn the_hedge_delay_is_four_times_what_most_answers_take() {
         let mut pace = Pace::new();
-        assert_about(pace.hedge_delay(Calls::Reads), ms(800));
-        (0..8).for_each(|_| pace.answered(Calls::Reads, ms(130)));
-        assert_about(pace.hedge_delay(Calls::Reads), ms(520));
-        assert_about(pace.hedge_delay(Calls::Writes), ms(800));
-        pace.answered(Calls::Reads, ms(9000));
-        (0..10).for_each(|_| pace.answered(Calls::Reads, ms(130)));
-        assert_about(pace.hedge_delay(Calls::Reads), ms(520));
-        (0..300).for_each(|_| pace.answered(Calls::Reads, ms(10)));
-        assert_eq!(pace.hedge_delay(Calls::Reads), HEDGE.min);
-        (0..300).for_each(|_| pace.answered(Calls::Reads, ms(4000)));
-        assert_eq!(pace.hedge_delay(Calls::Reads), HEDGE.max);
+        assert_about(pace.hedge_delay(false), ms(800));
+        (0..8).for_each(|_| pace.answered(false, ms(130)));
+        assert_about(pace.hedge_delay(false), ms(520));
+        assert_about(pace.hedge_delay(true), ms(800));
+        pace.answered(false, ms(9000));
+        (0..10).for_each(|_| pace.answered(false, ms(130)));
+        assert_about(pace.hedge_delay(false), ms(520));
+        (0..300).for_each(|_| pace.answered(false, ms(10)));
+        assert_eq!(pace.hedge_delay(false), HEDGE.min);
+        (0..300).for_each(|_| pace.answered(false, ms(4000)));
+        assert_eq!(pace.hedge_delay(false), HEDGE.max);
     }
 
     #[test]

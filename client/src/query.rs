@@ -171,7 +171,7 @@ impl Client {
     pub async fn vitals(&self) -> Result<Vec<Vitals>, ClientError> {
         match self.ask_any(&ApiVitals).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-            reply => reply,
+            reply => Ok(reply?.nodes),
         }
     }
 

@@ -10,7 +10,7 @@
 use crate::client::{Client, Inner, lock};
 use crate::error::{ClientError, time_limit};
 use crate::exposure::End;
-use crate::pace::{Calls, Extra, text_delay};
+use crate::pace::{Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::failure::Panics;
@@ -206,7 +206,9 @@ impl Client {
             let error = match outcome {
                 Ok(answer) => {
                     self.request().inspect(|request| request.exposure().answered(&node));
-                    lock(pace).answered(self.calls(changes), took.saturating_sub(text_delay(self.text_bytes)));
+                    if !self.is_bulk(changes) {
+                        lock(pace).answered(changes.any(), took.saturating_sub(text_delay(self.text_bytes)));
+                    }
                     let mut known = lock(known);
                     known.answered(&node, kind, env.now());
                     // Nodes that were tried before this one and have not answered yet count as failed. Those that were tried after
@@ -294,20 +296,23 @@ impl Client {
 
     /// How long to wait for a node before the request is also sent to another one.
     fn hedge_delay(&self, node: &Name, changes: Changes) -> Duration {
+        let never = self.deadline().saturating_duration_since(self.env().now());
         // A second copy would call the other servers again. The next node is asked only after a failure.
         if self.calls_out {
-            return self.deadline().saturating_duration_since(self.env().now());
+            return never;
         }
-        let usual = lock(&self.inner().pace).hedge_delay(self.calls(changes));
-        if lock(&self.inner().nodes).is_ejected(node) { usual.min(PROBE_HEDGE_DELAY) } else { usual }
+        let usual = lock(&self.inner().pace).hedge_delay(changes.any());
+        if lock(&self.inner().nodes).is_ejected(node) {
+            return usual.min(PROBE_HEDGE_DELAY);
+        }
+        // A late answer means that a link or the views are slow, and a copy would add to their work. The connection to a lost node ends
+        // within seconds.
+        if self.is_bulk(changes) { never } else { usual }
     }
 
-    fn calls(&self, changes: Changes) -> Calls {
-        match changes {
-            Changes::Nothing => Calls::Reads,
-            _ if self.is_loading => Calls::Bulk,
-            _ => Calls::Writes,
-        }
+    /// Whether the call sends a batch of a load, or a part of a large transaction.
+    fn is_bulk(&self, changes: Changes) -> bool {
+        self.is_loading && changes.any()
     }
 
     /// Whether another attempt may start now; if not, when to check again.

@@ -5,6 +5,7 @@ use crate::error::ClientError;
 use crate::load::{BATCH_PAUSE, PATIENCE, is_temporary};
 use beam_wire::command::{Command, PartBuilder, Release};
 use beam_wire::env::{Size, Task};
+use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::space::RENEW_EVERY;
 use beam_wire::{LogIndex, TransactionId};
 use bytes::Bytes;
@@ -56,6 +57,13 @@ impl Parts {
     /// Says whether a commit that names the parts may succeed, so that they must stay. Returns what held before.
     pub fn set_may_commit(&self, may_commit: bool) -> bool {
         self.lease.as_ref().is_some_and(|lease| lease.may_commit.swap(may_commit, Relaxed))
+    }
+
+    /// Sends the current part if a fact of this size would make it larger than an entry. It would then travel in pieces, which api nodes
+    /// take for inserts. The long terms of a larger fact may be in the part already.
+    pub async fn make_room(&mut self, fact_bytes: usize) -> Result<(), ClientError> {
+        let would_overflow = self.builder.bytes() + fact_bytes > BODY_BYTES_MAX - 1024;
+        if would_overflow && fact_bytes <= BODY_BYTES_MAX / 2 { self.send().await } else { Ok(()) }
     }
 
     pub async fn send_if_full(&mut self) -> Result<(), ClientError> {

@@ -7,6 +7,7 @@ import io
 import math
 import os
 import pickle
+import secrets
 import subprocess
 import tempfile
 import unittest
@@ -236,6 +237,14 @@ class Loads(unittest.TestCase):
 
 
 class Access(unittest.TestCase):
+    def test_a_full_quota_is_a_limit(self) -> None:
+        beam("database", "create", "small", "--quota", "1KiB")
+        db = beam_rdf.connect(database().url, database="small")
+        with self.assertRaisesRegex(beam_rdf.LimitError, "quota") as raised:
+            for _ in range(100):
+                db.update(f"INSERT DATA {{ <urn:a> <urn:b> '{secrets.token_hex(40_000)}' }}")
+        self.assertEqual((raised.exception.status, raised.exception.code), (507, "storage"))
+
     def test_errors_have_types(self) -> None:
         db = database()
         with self.assertRaises(beam_rdf.ParseError) as raised:

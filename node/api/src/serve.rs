@@ -28,7 +28,7 @@ use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };
 use beam_wire::message::search::ApiIndexes;
-use beam_wire::message::vitals::{ApiReady, ApiVitals};
+use beam_wire::message::vitals::{ApiReady, ApiVitals, ApiVitalsReply};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, Position};
 use futures::future::BoxFuture;
@@ -119,7 +119,7 @@ impl ApiRole {
                 }
                 Kind::ApiVitals => {
                     let mut call = call.open::<ApiVitals>()?;
-                    call.reply(&Box::pin(api.status.vitals()).await).await
+                    call.reply(&ApiVitalsReply { nodes: Box::pin(api.status.vitals()).await }).await
                 }
                 Kind::ApiReady => {
                     let mut call = call.open::<ApiReady>()?;

@@ -5,7 +5,7 @@ use crate::write::{
     AwaitVerdict, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, Written,
     own_envelope,
 };
-use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp};
+use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp, Transact};
 use beam_wire::database::Envelope;
 use beam_wire::message::api::TransactReply;
 use beam_wire::message::request::TransactRequest;
@@ -36,7 +36,16 @@ pub(crate) async fn transact(
         writes.env.tasks().serve("api.leak", std::future::pending()).detach();
     }
     let wait = AwaitVerdict::always_if(request.wait);
-    match check(&request.command)? {
+    let checked = match check(&request.command) {
+        Err(error) if error.code == Code::Invalid => {
+            let mut bulk = Bulk::with_repeated_entries(&request.command).ok_or(error)?;
+            let Transact { epoch, id, .. } = bulk.transact;
+            Box::pin(writes.name_entries_once(epoch, id, &mut bulk.parts, deadline)).await?;
+            check(&Command::Bulk(bulk).encode())
+        }
+        checked => checked,
+    };
+    match checked? {
         Checked::Commit(write) => {
             let order = Order { sender, wait, replan: Replan::Never, deadline };
             let Written { version, verdict, .. } =
@@ -102,14 +111,7 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
         return Err(CallError::never(Code::Invalid, "a command must be written in the oldest format that has it"));
     }
 
-    let command = match Command::decode(body) {
-        Ok(command) => command,
-        Err(error) => {
-            let repaired = Bulk::without_repeated_parts(body);
-            return check(&repaired.ok_or_else(|| CallError::never(Code::Invalid, error.to_string()))?);
-        }
-    };
-    match command {
+    match Command::decode(body).map_err(|error| CallError::never(Code::Invalid, error.to_string()))? {
         Command::Transact(transact) => {
             let bulk = Bulk { transact, clears: Vec::new(), parts: Vec::new() };
             PlannedWrite::encoded(&bulk, body.clone()).map(Checked::Commit)

@@ -118,7 +118,7 @@ impl SimDisk {
         self.lock().on
     }
 
-    /// Makes each further sync take this much longer, on a disk whose syncs take time.
+    /// Makes each further sync take this much longer.
     pub fn slow_down(&self, by: Duration) {
         self.lock().slower = by;
     }
@@ -349,7 +349,8 @@ impl Disk for SimDisk {
             }
             let (crashes, until) = {
                 let state = self.lock();
-                (state.crashes, state.busy_until)
+                let slowed_until = (state.slower > Duration::ZERO).then(|| self.env.now() + state.slower);
+                (state.crashes, if self.now().is_some() { state.busy_until } else { slowed_until })
             };
             if let Some(until) = until {
                 self.env.sleep_until(until).await;

@@ -80,7 +80,7 @@ impl Drill<'_> {
         let _links = Vec::from_iter((0..).zip(pairs.filter(|(from, to)| from != to)).map(limit));
 
         // Deletes of facts that do not exist have bytes in the log, and leave nothing for other clients to read.
-        let (datacenter, client) = chance.pick(&self.clients_outside(None));
+        let (datacenter, client) = chance.pick(&self.clients_beside_api());
         site.fire(self.event, format!("from {datacenter}, over {link:?}"));
         let write = async |seed| {
             let mut facts = Builder::new();
@@ -242,6 +242,13 @@ impl Drill<'_> {
         let topology = self.site.topology();
         let is_wanted = |datacenter: &Name| Some(datacenter) != except && topology.datacenters.contains(datacenter);
         self.site.clients.iter().filter(|(datacenter, _)| is_wanted(datacenter)).cloned().collect()
+    }
+
+    /// The requests of the others cross a link, and no node can keep them from filling it.
+    fn clients_beside_api(&self) -> Vec<(Name, Client)> {
+        let api_nodes = self.site.machines_that(|machine| machine.has(Role::Api));
+        let has_api = |(datacenter, _): &(Name, Client)| api_nodes.iter().any(|node| node.datacenter == *datacenter);
+        self.clients_outside(None).into_iter().filter(has_api).collect()
     }
 
     fn worker(&self, (datacenter, client): &(Name, Client)) -> Worker<'_> {

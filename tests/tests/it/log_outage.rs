@@ -41,11 +41,11 @@ async fn outlive(world: SimWorld) -> Result<()> {
 
     disk.fail_syncs(true);
     serves("failing").await?;
-    env.sleep(Duration::from_secs(1)).await;
+    env.sleep(Duration::from_secs(3)).await;
     ensure!(cluster.ended(&node).is_none(), "{:?}", cluster.ended(&node));
-    let status = log.status(&node, env.now() + PATIENCE).await?;
     let says_why = |text: &str| text.contains("out of service") && text.contains("syncs fail");
-    ensure!(status.info.leader.is_none() && status.warnings.iter().any(|warning| says_why(warning)), "{status:?}");
+    let refused = log.status(&node, env.now() + PATIENCE).await.err().context("the log has opened again")?;
+    ensure!(says_why(&refused.message), "{refused}");
 
     cluster.kill_node(&node, Loss::Nothing).await;
     cluster.start_node(&node).await?;

@@ -66,6 +66,6 @@ raft_call!(
     RaftTransfer, item = ()
 );
 raft_call!(
-    /// Single append-entries requests outside of the pipe: heartbeats and read-index probes.
+    /// Single append-entries requests outside of the pipe: heartbeats and read-index probes. Also probes of links.
     RaftHeartbeat, item = RaftBytes
 );

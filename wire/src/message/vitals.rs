@@ -17,6 +17,13 @@ pub struct NodeVitals;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiVitals;
 
+/// The reply to [`ApiVitals`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiVitalsReply {
+    /// One for each node that has responded.
+    pub nodes: Vec<Vitals>,
+}
+
 /// The vitals of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vitals {
@@ -116,5 +123,5 @@ pub enum ApiReady {
 }
 
 call!(NodeVitals -> Vitals);
-call!(ApiVitals -> Vec<Vitals>);
+call!(ApiVitals -> ApiVitalsReply);
 call!(ApiReady -> ());

@@ -120,7 +120,12 @@ fn encodings_have_not_changed() {
 #[test]
 fn every_type_of_a_message_has_golden_bytes() {
     /// Types that are part of the samples of other types.
-    const PARTS: [&str; 70] = [
+    const PARTS: [&str; 75] = [
+        "Counters",
+        "Packets",
+        "Room",
+        "ViewSpace",
+        "Uncommitted",
         "InDatabase",
         "DatabaseChange",
         "CutSummary",

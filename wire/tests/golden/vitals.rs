@@ -5,7 +5,7 @@ use beam_wire::command::Release;
 use beam_wire::message::metrics::Histogram;
 use beam_wire::message::space::{NodeSpace, NodeSpaceReply, Room, Uncommitted, ViewSpace};
 use beam_wire::message::view::Served;
-use beam_wire::message::vitals::{Ailment, ApiReady, ApiVitals, Counters, NodeVitals, Packets, Vitals};
+use beam_wire::message::vitals::{Ailment, ApiReady, ApiVitals, ApiVitalsReply, Counters, NodeVitals, Packets, Vitals};
 use beam_wire::{DatabaseId, LogIndex, Name, Position, Range, Role, Space, TransactionId};
 use std::time::Duration;
 
@@ -45,7 +45,8 @@ pub fn add(samples: &mut Samples) {
     let vitals = Vitals { node: name("a"), datacenter: name("va"), counters, ailments: vec![Ailment::Pauses(3)] };
     samples.add("one", NodeVitals);
     samples.add("one", ApiVitals);
-    samples.add("one", vitals);
+    samples.add("one", vitals.clone());
+    samples.add("one", ApiVitalsReply { nodes: vec![vitals] });
     samples.add("read", ApiReady::Read(Position::Latest));
     samples.add("write", ApiReady::Write);
 }

@@ -38,7 +38,7 @@ class ViolationError(RequestError):
 
 
 class LimitError(RequestError):
-    """The request is too large, or needs too much memory."""
+    """The request is too large, needs too much memory, or finds a quota or the disks full."""
 
 
 class AccessError(BeamError):
@@ -119,6 +119,7 @@ _BY_STATUS: dict[int, type[BeamError]] = {
     502: UnavailableError,
     503: UnavailableError,
     504: UnavailableError,
+    507: LimitError,
 }
 
 

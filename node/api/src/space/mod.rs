@@ -68,6 +68,9 @@ impl Space {
 
     /// Admits an entry that inserts so many bytes of facts, before compression. They count until the views have applied the entry.
     pub async fn admit(&self, bytes: u64, deadline: Instant) -> Result<Admitted, CallError> {
+        if is_planted(Bug::InsertsFillViews) {
+            return Ok(self.ledger.admit(bytes));
+        }
         let began = self.env.now();
         let until = deadline.min(began + WAIT_MAX);
         loop {
@@ -76,7 +79,7 @@ impl Space {
                 let is_fresh = known.asked.is_some_and(|asked| asked + ASK_EVERY >= began);
                 (known.limits.shortage(self.ledger.admitted_bytes(), bytes), is_fresh)
             });
-            let Some(shortage) = shortage.filter(|_| !is_planted(Bug::InsertsFillViews)) else {
+            let Some(shortage) = shortage else {
                 return Ok(self.ledger.admit(bytes));
             };
             if shortage.is_certain && is_fresh || self.env.now() >= until {

@@ -151,7 +151,13 @@ impl Writes {
         Ok((version, Some(verdict)))
     }
 
-    async fn admit(&self, body: &Bytes, is_large: bool, deadline: Instant) -> Result<[Admitted; 2], CallError> {
+    /// Admits an entry that inserts facts.
+    pub(super) async fn admit(
+        &self,
+        body: &Bytes,
+        is_large: bool,
+        deadline: Instant,
+    ) -> Result<[Admitted; 2], CallError> {
         let bytes = Command::bytes_of(body) as u64;
         Ok([self.quota.admit(bytes, is_large, deadline).await?, self.shared.space.admit(bytes, deadline).await?])
     }

@@ -14,9 +14,10 @@ use beam_wire::fact::GraphPattern;
 use beam_wire::message::log::{BODY_BYTES_MAX, Entry};
 use beam_wire::settings::{RESERVED, governs_validation};
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Term, TermId, TransactionId, Version};
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -144,7 +145,9 @@ impl<'a> Parts<'a> {
         while !self.appending.is_empty() {
             self.received().await?;
         }
-        Ok(std::mem::take(&mut self.collected.parts))
+        let mut parts = std::mem::take(&mut self.collected.parts);
+        Box::pin(self.writes.name_entries_once(self.read.epoch, self.id, &mut parts, self.deadline)).await?;
+        Ok(parts)
     }
 
     /// All facts with their terms; none if they need a part.
@@ -253,21 +256,47 @@ impl Writes {
         })
     }
 
-    /// The bytes of a piece, or the command of any other entry. None for an entry of another database: a client may name any index.
+    /// The log gives equal bulk entries one index, and a commit may name each entry only once. So a part that is named again is left out,
+    /// and a piece that belongs to several places is appended for each of them.
+    pub(crate) async fn name_entries_once(
+        &self,
+        epoch: Epoch,
+        id: TransactionId,
+        parts: &mut Vec<Vec<LogIndex>>,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        let (mut seen_parts, mut seen_entries) = (HashSet::new(), HashSet::new());
+        parts.retain(|entries| seen_parts.insert(entries.clone()));
+
+        for index in parts.iter_mut().flatten().filter(|index| !seen_entries.insert(**index)) {
+            let is_own_piece =
+                |body: &Bytes| matches!(Command::decode(body), Ok(Command::Piece(piece)) if piece.id == id);
+            let named_twice =
+                || CallError::never(Code::Invalid, format!("malformed command: entry {index} is named twice"));
+            let body = self.body_at(epoch, *index).await?.filter(is_own_piece).ok_or_else(named_twice)?;
+            let _admitted = self.admit(&body, true, deadline).await?;
+            *index = self.shared.appender.append(body, deadline).await?.index;
+        }
+        Ok(())
+    }
+
+    /// The bytes of a piece, or the command of any other entry.
     async fn piece_at(&self, epoch: Epoch, index: LogIndex) -> Result<Option<Vec<u8>>, CallError> {
+        Ok(self.body_at(epoch, index).await?.map(|body| match Command::decode(&body) {
+            Ok(Command::Piece(piece)) => piece.bytes.into(),
+            _ => bare(&body).to_vec(),
+        }))
+    }
+
+    /// None for an entry of another database: a client may name any index.
+    async fn body_at(&self, epoch: Epoch, index: LogIndex) -> Result<Option<Bytes>, CallError> {
         let mut reader = self.shared.log.read(Some(epoch), index, true);
         while let Some(frame) = reader.next().await? {
             let Some(entry) = index.0.checked_sub(frame.first.0).and_then(|i| frame.entries.get(i as usize)) else {
                 continue;
             };
-            let Entry::Data { body, .. } = entry else { return Ok(Some(Vec::new())) };
-            if Envelope::of(body) != self.envelope() {
-                return Ok(None);
-            }
-            return Ok(Some(match Command::decode(body) {
-                Ok(Command::Piece(piece)) => piece.bytes.into(),
-                _ => bare(body).to_vec(),
-            }));
+            let Entry::Data { body, .. } = entry else { return Ok(Some(Bytes::new())) };
+            return Ok((Envelope::of(body) == self.envelope()).then(|| body.clone()));
         }
         Err(CallError::elsewhere(Code::Unavailable, format!("a log node ended the stream before entry {index}")))
     }

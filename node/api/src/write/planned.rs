@@ -57,8 +57,7 @@ pub(super) struct Draft {
 
 impl PlannedWrite {
     /// Encodes a command.
-    pub fn new(mut command: Bulk) -> Result<PlannedWrite, CallError> {
-        command.remove_repeated_parts();
+    pub fn new(command: Bulk) -> Result<PlannedWrite, CallError> {
         let write = PlannedWrite::encoded(&command, Bytes::new())?;
         Ok(PlannedWrite { body: encode(command).map_err(too_large)?, ..write })
     }

@@ -155,7 +155,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         None => survival::add_finding(&mut findings, unexplained, &log),
     }
     datacenters::merge_findings(&mut findings, reports, views.serve_everything(), &losses);
-    findings.extend(ailments::findings(reports.vitals));
+    findings.extend(ailments::findings(reports.vitals, &findings));
     findings.extend(backups::findings(known_backups));
     // Only log nodes know the backups. If none responds, another finding says so.
     if let Some(error) = reports.backups.err().filter(|_| status.log.iter().any(|node| node.status.is_ok())) {

@@ -561,7 +561,7 @@ impl Client {
         let open = RaftPipe { envelope: self.envelope(), body: RaftBytes(bytes::Bytes::new()) };
         let (mut items, replies) = peer.call(&open, CallOptions::default()).await?.split();
         let node = self.node.clone();
-        let writer = self.network.shared.env.tasks().serve("log.replicate", async move {
+        let writing = async move {
             let sent: Result<(), CallError> = async {
                 items.send(&encode(&first)).await?;
                 while let Some(request) = input.next().await {
@@ -574,7 +574,9 @@ impl Client {
             if let Err(e) = sent {
                 tracing::debug!("replication to {node} failed: {e}");
             }
-        });
+        };
+        // `input` notes when each request is sent. On another clock, those times would hide the answers to later heartbeats.
+        let writer = self.network.shared.env.tasks().serve("log.replicate", raft_clock::inherit(writing));
         Ok(stream::unfold(Some((replies, writer)), |open| async move {
             let (mut replies, writer): (_, Task) = open?;
             match replies.next().await {

@@ -8,6 +8,7 @@ use beam_wire::error::Code;
 use beam_wire::ids::Name;
 use beam_wire::message::log::{LogInfo, RoundTrip};
 use beam_wire::quic::Peer;
+use futures::FutureExt;
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -76,4 +77,14 @@ pub(crate) async fn now(group: &Group, network: &Network) -> Vec<RoundTrip> {
         Some(RoundTrip { node, micros })
     });
     join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// The round trip within which a majority of the voters has just acknowledged packets. Zero if no majority is connected.
+pub(crate) fn to_majority(group: &Group, network: &Network) -> Duration {
+    let others = group.other_voters();
+    let of = |voter: &LogNode| Some(network.peer(&voter.node, QUICK).now_or_never()?.ok()?.rtt());
+    let mut round_trips = Vec::from_iter(others.values().filter_map(of));
+    round_trips.sort_unstable();
+    let needed = others.len().div_ceil(2);
+    needed.checked_sub(1).and_then(|farthest| round_trips.get(farthest).copied()).unwrap_or_default()
 }

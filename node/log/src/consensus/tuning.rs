@@ -3,6 +3,9 @@
 //! The round trip to a node is the lowest of its last samples, since a busy machine delays some answers, and a distance
 //! all of them. So timers shrink after one quick sample, and grow after a minute of slow ones. If the topology sets a
 //! timer, none changes, and those that do not fit are reported.
+//!
+//! A link that is full delays all packets at once. If that would lose the answers of a majority, timers grow within a moment, and shrink
+//! again soon after the queue has drained.
 
 use super::group::Group;
 use super::leadership::Leadership;
@@ -11,6 +14,7 @@ use super::network::Network;
 use super::round_trips;
 use super::timers::{TimerProblem, TimerSettings, TimerWarning, Timers};
 use beam_disk::Disk;
+use beam_wire::env::Watched;
 use beam_wire::ids::Name;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,6 +24,9 @@ use std::time::Duration;
 const SAMPLE_EVERY: Duration = Duration::from_secs(10);
 /// The number of samples that are kept of each node: those of a minute.
 const SAMPLES: usize = 6;
+/// How often the node looks for queues, and for how many looks it remembers one: ten seconds.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+const LOOKS: usize = 50;
 /// No distance explains a longer round trip, so a node that hangs cannot slow the timers down any further.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
@@ -34,8 +41,38 @@ pub(crate) struct Tuning {
 }
 
 impl Tuning {
-    /// Samples the round trips for as long as the node runs. `first` is the measurement of its start.
+    /// Runs for as long as the node does. `first` is the measurement of its start.
     pub async fn run(self, first: BTreeMap<Name, Option<Duration>>) {
+        let distance = Watched::new(None);
+        futures::join!(self.sample_distance(first, &distance), self.adjust_timers(&distance));
+    }
+
+    /// Keeps the timers long enough for the `distance`, and for the queues of the last looks.
+    async fn adjust_timers(&self, distance: &Watched<Option<Duration>>) {
+        let group = &self.group;
+        let settings = &group.options.timer_settings;
+        if !settings.is_automatic() {
+            return;
+        }
+        let timers_for = |round_trip| group.clock.timers_for(Timers::for_round_trip(round_trip, settings));
+        let at_start = group.timers();
+        let mut queued = VecDeque::from([Duration::ZERO; LOOKS]);
+        loop {
+            group.env.sleep(LOOK_EVERY).await;
+            let usual = distance.read(|distance| distance.map_or(at_start, timers_for));
+            queued.pop_front();
+            queued.push_back(round_trips::to_majority(group, &self.network));
+
+            let longest = queued.iter().copied().max().filter(|longest| *longest > usual.heartbeat);
+            let wanted = longest.map_or(usual, |longest| timers_for(with_headroom(longest)));
+            if is_worth_a_change(group.timers(), wanted) {
+                self.change(wanted).await;
+            }
+        }
+    }
+
+    /// Keeps `distance` at the round trip that the timers must fit.
+    async fn sample_distance(&self, first: BTreeMap<Name, Option<Duration>>, distance: &Watched<Option<Duration>>) {
         let group = &self.group;
         let settings = &group.options.timer_settings;
         let mut samples = Samples::default();
@@ -48,12 +85,8 @@ impl Tuning {
 
             // A node without a majority keeps its timers, since it needs the votes of nodes that it cannot measure.
             let responding = voters.iter().filter(|voter| **voter == group.options.node || samples.responds(voter));
-            let has_majority = responding.count() > voters.len() / 2;
-            if settings.is_automatic() && has_majority {
-                let wanted = group.clock.timers_for(Timers::for_round_trip(samples.longest(settings), settings));
-                if is_worth_a_change(group.timers(), wanted) {
-                    self.change(wanted).await;
-                }
+            if responding.count() > voters.len() / 2 {
+                distance.update(|distance| *distance = Some(samples.longest(settings)));
             }
 
             let mut warnings = group.timers().warnings(&samples.lasting(&voters));
@@ -92,6 +125,12 @@ impl Tuning {
             tracing::warn!("cannot save the new length of read leases, so they do not grow: {error}");
         }
     }
+}
+
+/// A longer round trip, in few steps, because a queue changes all the time.
+fn with_headroom(queued: Duration) -> Duration {
+    let milliseconds = (queued * 5 / 4).as_millis().next_power_of_two();
+    Duration::from_millis(milliseconds as u64).min(ROUND_TRIP_MAX)
 }
 
 /// Timers may be a quarter too long, so that jitter does not change them back and forth.

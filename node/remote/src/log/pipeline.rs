@@ -144,7 +144,10 @@ impl<P: InFlight> Pipeline<P> {
     /// Whether more bulk entries would commit soon.
     pub fn has_room(&self) -> bool {
         let Unanswered { env, bytes, window, opened, .. } = &self.unanswered;
-        *bytes < window.bytes(env.now() - *opened) || is_planted(Bug::BulkUnpaced)
+        if is_planted(Bug::BulkUnpaced) {
+            return true;
+        }
+        *bytes < window.bytes(env.now() - *opened)
     }
 
     /// Whether no frame was cut off, so that all unanswered proposals may still be answered.

@@ -291,13 +291,16 @@ fn from_four_to_five_partitions_and_from_five_to_three() {
 #[test]
 fn a_copy_keeps_no_parts_of_later_entries() {
     const LENGTH: u64 = 60;
-    let (model, serves) = (Model::random_with_bulks(1, LENGTH as usize), all(Range::ALL));
-    let of_source = tempfile::tempdir().unwrap();
-    let (source, mut applier) = open_with(of_source.path(), &serves, u64::MAX, u64::MAX);
-    applier.apply(&run(&model.entries, LogIndex(1), LENGTH)).unwrap();
-    let at = checkpoint::version(&source.snapshot()).unwrap().unwrap();
-    let pieces = source.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX).unwrap();
-    assert!(pieces.iter().any(|(key, _)| checkpoint::is_part_after(key, at.index)));
+    let serves = all(Range::ALL);
+    let with_later_part = |seed| {
+        let (model, of_source) = (Model::random_with_bulks(seed, LENGTH as usize), tempfile::tempdir().unwrap());
+        let (source, mut applier) = open_with(of_source.path(), &serves, u64::MAX, u64::MAX);
+        applier.apply(&run(&model.entries, LogIndex(1), LENGTH)).unwrap();
+        let at = checkpoint::version(&source.snapshot()).unwrap()?;
+        let pieces = source.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX).unwrap();
+        pieces.iter().any(|(key, _)| checkpoint::is_part_after(key, at.index)).then_some((model, at, pieces))
+    };
+    let (model, at, pieces) = (1..100).find_map(with_later_part).expect("a history ends with a part");
 
     let directory = tempfile::tempdir().unwrap();
     let store = opened(directory.path(), &serves);

@@ -203,12 +203,14 @@ pub async fn follow(
 async fn save(env: Env, store: Store, status: Arc<SharedStatus>) -> Result<LogIndex, StorageError> {
     let began = env.now();
     status.vitals().saving_since = Some(began);
-    let saved = env.blocking(move || store.persist()).await;
+    let saving = store.clone();
+    let saved = env.blocking(move || saving.persist()).await;
+    let settled = store.settled().await;
 
     let mut vitals = status.vitals();
     vitals.saving_since = None;
     vitals.saves.record(env.now() - began);
-    saved
+    settled.and(saved)
 }
 
 fn log_disk_space(is_full: bool, next: LogIndex) {

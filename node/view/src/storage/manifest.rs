@@ -102,6 +102,11 @@ impl Store {
         Ok(self.durable())
     }
 
+    /// Waits until the syncs of a simulated disk have ended. Those of a real one end within their call.
+    pub async fn settled(&self) -> Result<()> {
+        Ok(self.files.disk.settled().await?)
+    }
+
     /// Whether [`Store::persist`] has anything to do.
     pub fn has_unsaved(&self) -> bool {
         let whole = self.whole();

@@ -48,7 +48,8 @@ impl Site {
     }
 
     async fn age_of_data(&self) -> Result<Duration> {
-        self.health().await?.standby.and_then(|standby| standby.age).context("the age is unknown")
+        let age = async || Ok(self.health().await?.standby.and_then(|standby| standby.age));
+        eventually("the age is known").within(seconds(3)).sees(age, Option::is_some).await?.context("it was seen")
     }
 
     /// As [`Site::has`], for a node that may ask to be restarted.

@@ -167,7 +167,7 @@ pub async fn treat(site: &mut Site, node: &Name, ailment: &Ailment) -> Result<()
             site.start(&[node.as_str()]).await?;
         }
         // These stories have ended their faults, so the findings must pass.
-        Ailment::StallingDisk { .. } | Ailment::Pauses(_) => {}
+        Ailment::StallingDisk { .. } | Ailment::Pauses(_) | Ailment::NearlyFull { role: Role::Log, .. } => {}
         other => bail!("no story has {other:?}"),
     }
     Ok(())

@@ -50,7 +50,9 @@ async fn replace(world: SimWorld, fault: Fault) -> Result<()> {
     let ((), slowest) = site.beside_small_calls(&["or", "ie"], site.env.sleep(seconds(40))).await?;
     ensure!(slowest < seconds(1) && site.leader().await? == successor, "{fault:?}: leadership has moved again");
     let warnings = in_va.status(&name("log-va"), site.env.now() + seconds(5)).await?.warnings.join("\n");
-    ensure!(warnings.contains("stepped down") && warnings.contains("log-ie, log-or"), "{fault:?}: {warnings}");
+    let names_links = warnings.contains("stepped down") && ["log-ie", "log-or"].iter().all(|to| warnings.contains(to));
+    // In that direction, the keepalives are no longer acknowledged either, so the others replace the leader.
+    ensure!(names_links || matches!(fault, Fault::LargePacketsIn), "{fault:?}: {warnings}");
 
     fault.set(&site, false);
     let leads = async || site.leader().await;

@@ -43,9 +43,11 @@ fn small(topology: &mut Topology) {
 
 impl Site {
     async fn start(world: SimWorld) -> Result<Site> {
+        crate::dbg::on();
         let mut cluster = SimCluster::start(world.with_sizes(Sizes::default()), 0.0, small).await?;
         let clients = cluster.clients_everywhere(seconds(60)).await?;
         let site = Site { env: cluster.env(), log: cluster.log(&name("or"))?, clients, cluster };
+        site.env.sleep(seconds(1)).await;
         let leads = async || site.leader().await;
         beam_testbed::eventually("va leads").within(seconds(60)).sees(leads, |(leader, _)| leader == "log-va").await?;
         site.env.sleep(seconds(1)).await;
@@ -119,7 +121,13 @@ impl Site {
         let call = async |datacenter: &&str| -> Result<()> {
             loop {
                 begin_call(datacenter);
-                self.client(datacenter).write(batch(self.env.random_u64(), 1, 10)).await?;
+                let mut fact = Builder::new();
+                fact.insert(
+                    [datacenter.to_string(), "p".into(), self.env.random_u64().to_string()]
+                        .map(|name| Term::Iri(format!("urn:{name}"))),
+                    None,
+                )?;
+                self.client(datacenter).write(fact).await?;
                 begin_call(datacenter);
                 self.client(datacenter).query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
                 begin_call(datacenter);

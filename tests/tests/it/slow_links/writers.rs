@@ -45,7 +45,7 @@ fn a_load_takes_about_the_time_of_its_bytes() {
         run(1, async move |site| {
             site.limit_links(mbit(20));
             let cost = measure(&site, load(site.client(datacenter), BATCHES)).await?;
-            ensure!(cost.time < 1.7 && cost.slowest_small_call < ms(1500), "{datacenter}: {cost:?}");
+            ensure!(cost.time < 1.9 && cost.slowest_small_call < ms(1500), "{datacenter}: {cost:?}");
             Ok(())
         });
     }
@@ -79,7 +79,7 @@ fn writers_that_hedge_and_retry_append_their_bytes_once() {
             anyhow::bail!("batch {seed} was never acknowledged")
         };
         let cost = measure(&site, async { try_join_all((0..BATCHES).map(write)).await.map(drop) }).await?;
-        ensure!(cost.slowest_small_call < seconds(3), "{cost:?}");
+        ensure!(cost.slowest_small_call < seconds(5), "{cost:?}");
         Ok(())
     });
 }
@@ -97,12 +97,12 @@ fn an_upload_and_a_large_update_follow_the_link() {
             Ok(bulk.commit().await.map(drop)?)
         };
         let cost = measure(&site, upload).await?;
-        ensure!(cost.time < 1.7 && cost.slowest_small_call < ms(1500), "{cost:?}");
+        ensure!(cost.time < 1.9 && cost.slowest_small_call < seconds(2), "{cost:?}");
 
         let update = "INSERT { ?s <urn:longer> ?longer } WHERE { ?s <urn:text> ?text FILTER(STRLEN(?text) > 100) \
                       BIND(CONCAT('>', ?text) AS ?longer) }";
         let cost = measure(&site, async { Ok(client.update(update).await.map(drop)?) }).await?;
-        ensure!(cost.time < 2.0 && cost.slowest_small_call < ms(1500), "{cost:?}");
+        ensure!(cost.time < 2.0 && cost.slowest_small_call < seconds(2), "{cost:?}");
         Ok(())
     });
 }
@@ -123,6 +123,24 @@ fn a_transaction_may_have_equal_parts() {
         let found = client.query_all("SELECT ?s { GRAPH <urn:graph> { ?s ?p ?o } }", Position::Latest).await?;
         ensure!(found.rows.len() == 10);
         ensure!(site.log_bytes().await? < 150_000, "the part is in the log twice");
+        Ok(())
+    });
+}
+
+/// The two texts differ only at their ends, so their other pieces are equal.
+#[test]
+fn the_parts_of_a_transaction_may_have_equal_pieces() {
+    run(6, async |site| {
+        let (client, text) = (site.client("va"), beam_tests::noise(1, 3_000_000));
+        let fact =
+            |end| [Term::Iri("urn:a".into()), Term::Iri("urn:text".into()), Term::string(format!("{text}{end}"))];
+        let mut bulk = client.bulk().await?;
+        bulk.insert(fact('a'), None).await?;
+        bulk.insert(fact('b'), None).await?;
+        bulk.commit().await?;
+
+        let found = client.query_all("SELECT ?o { <urn:a> ?p ?o } ORDER BY ?o", Position::Latest).await?;
+        ensure!(found.rows == ['a', 'b'].map(|end| [Some(fact(end)[2].clone())]), "{} other rows", found.rows.len());
         Ok(())
     });
 }

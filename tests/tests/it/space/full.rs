@@ -17,9 +17,13 @@ async fn shrink(site: &Site, is_small: fn(&str) -> bool) {
     site.env.sleep(seconds(7)).await;
 }
 
-/// Inserts until that is refused. Returns how many facts were taken, and the message.
+/// Inserts until that is still refused after the views have merged their files. Returns how many facts were taken, and the message.
 async fn fill(client: &Client) -> Result<(u64, String)> {
     for number in 0..4 * DISK_BYTES / TEXT_BYTES as u64 {
+        if insert(client, number).await.is_ok() {
+            continue;
+        }
+        client.env().sleep(seconds(10)).await;
         if let refused @ Err(_) = insert(client, number).await {
             return Ok((number, refusal(refused)?));
         }
@@ -56,7 +60,8 @@ fn full_views_refuse_inserts_until_something_is_removed() {
             }
             inserts_resume(&site.admin).await.context(removal)?;
             site.admin.check_ready(ApiReady::Write).await?;
-            ensure!(site.used_bytes() < DISK_BYTES / 2, "{removal}: {} bytes are left", site.used_bytes());
+            let freed = eventually(format!("all replicas free the space: {removal}")).within(seconds(30));
+            freed.sees(async || Ok(site.used_bytes()), |used_bytes| *used_bytes < DISK_BYTES / 2).await?;
             Ok(())
         });
     }

@@ -1,9 +1,9 @@
 //! A transaction that does not commit gives its room back, also on a quiet cluster.
 
-use super::{Site, TEXT_BYTES, fact, graph, run};
+use super::{Site, TEXT_BYTES, fact, graph, run, run_with_memory};
 use crate::erase::{erase_in, nodes_having};
 use anyhow::{Result, ensure};
-use beam_client::{BulkTransaction, Client, Position};
+use beam_client::{BulkTransaction, Client, ClientError, Edit, Position, Scope};
 use beam_testbed::{eventually, name};
 use beam_tests::{noise, seconds};
 use beam_wire::message::space::ABANDONED_AFTER;
@@ -120,9 +120,11 @@ fn an_update_that_is_refused_is_released_at_once() {
 
 #[test]
 fn an_open_transaction_that_is_rolled_back_is_released_at_once() {
-    run(6, async |mut site| {
+    // Its inserts go ahead from a third of that memory on.
+    run_with_memory(6, Some(10), async |mut site| {
         let transaction = site.admin.begin().await?;
-        transaction.update(&large_update()).await?;
+        let edits = (0..FACTS).map(|number| Ok::<_, ClientError>(vec![Edit::Insert(fact(number), graph())]));
+        transaction.edit(&Scope::default(), futures::stream::iter(edits)).await?;
         site.ensure_parts_are_stored().await?;
         transaction.rollback().await?;
         site.ensure_room_returns(seconds(30)).await

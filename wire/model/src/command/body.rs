@@ -221,21 +221,13 @@ impl Part {
 }
 
 impl Bulk {
-    /// The body of a bulk that is valid except that it names a part several times, with each part once. The log keeps one copy of
-    /// equal parts, so a transaction that has sent two of them gets the same index for both.
+    /// The bulk in a body, if that names an entry several times and is therefore not valid.
     #[doc(hidden)]
-    pub fn without_repeated_parts(body: &[u8]) -> Option<Bytes> {
-        let Command::Bulk(mut bulk) = codec::decode(&unpack(body).ok()?).ok()? else { return None };
-        let named = bulk.parts.len();
-        bulk.remove_repeated_parts();
-        (bulk.parts.len() < named && bulk.check().is_ok()).then(|| Command::Bulk(bulk).encode())
-    }
-
-    /// Keeps the first mention of each part.
-    #[doc(hidden)]
-    pub fn remove_repeated_parts(&mut self) {
+    pub fn with_repeated_entries(body: &[u8]) -> Option<Bulk> {
+        let Command::Bulk(bulk) = codec::decode(&unpack(body).ok()?).ok()? else { return None };
         let mut seen = HashSet::new();
-        self.parts.retain(|entries| seen.insert(entries.clone()));
+        let has_repeats = !bulk.entries().all(|index| seen.insert(index));
+        (has_repeats && bulk.entries().count() <= PARTS_MAX).then_some(bulk)
     }
 
     fn check(&self) -> Result<Vec<TermId>, CommandError> {
