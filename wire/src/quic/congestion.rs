@@ -5,11 +5,8 @@
 //! they are many, or if packets also wait in a queue: the round trip is then longer than before. BBR distinguishes them in the same
 //! way.
 //!
-//! A connection also slows down while it fills a [queue](super::own_queue), so that small calls and keepalives pass a busy link.
-//!
 //! With reserved bandwidth there is no competing traffic to yield to, so the window can have a minimum.
 
-use super::own_queue::OwnQueue;
 use quinn::congestion::{Controller, ControllerFactory, CubicConfig};
 use quinn_proto::RttEstimator;
 use std::any::Any;
@@ -24,8 +21,6 @@ const REMEMBERED_BYTES: u64 = 2 << 20;
 const FEW_BYTES: u64 = 8 << 10;
 /// A longer round trip than the shortest one by a quarter, and by this much, means that packets wait.
 const QUEUED: Duration = Duration::from_millis(10);
-/// A queue shrinks only a window that is larger than this.
-const QUEUE_FREE_BYTES: u64 = 12 << 10;
 
 /// Creates controllers with a window of at least `floor` bytes.
 pub(super) struct CongestionConfig {
@@ -39,7 +34,6 @@ struct Congestion {
     lost: u64,
     /// Packets wait in a queue of the network.
     queued: bool,
-    own_queue: OwnQueue,
     total: Acknowledged,
 }
 
@@ -58,24 +52,19 @@ pub(super) fn acknowledged(connection: &quinn::Connection) -> Acknowledged {
 
 impl ControllerFactory for CongestionConfig {
     fn build(self: Arc<Self>, now: Instant, mtu: u16) -> Box<dyn Controller> {
-        Box::new(Congestion::new(self.floor, now, mtu))
+        let cubic = Arc::new(CubicConfig::default()).build(now, mtu);
+        Box::new(Congestion {
+            cubic,
+            floor: self.floor,
+            acked: 0,
+            lost: 0,
+            queued: false,
+            total: Acknowledged::default(),
+        })
     }
 }
 
 impl Congestion {
-    fn new(floor: u64, now: Instant, mtu: u16) -> Congestion {
-        let cubic = Arc::new(CubicConfig::default()).build(now, mtu);
-        Congestion {
-            cubic,
-            floor,
-            acked: 0,
-            lost: 0,
-            queued: false,
-            own_queue: OwnQueue::new(),
-            total: Acknowledged::default(),
-        }
-    }
-
     fn forget(&mut self) {
         if self.acked + self.lost > REMEMBERED_BYTES {
             self.acked /= 2;
@@ -107,12 +96,7 @@ impl Controller for Congestion {
         self.total.bytes += bytes;
         self.forget();
         self.queued = is_queued(rtt.get(), rtt.min());
-
-        if !self.own_queue.is_too_long(now - sent, rtt.get(), now) {
-            self.cubic.on_ack(now, sent, bytes, app_limited, rtt);
-        } else if self.cubic.window() > QUEUE_FREE_BYTES && !app_limited {
-            self.cubic.on_congestion_event(now, sent, false, 0);
-        }
+        self.cubic.on_ack(now, sent, bytes, app_limited, rtt)
     }
 
     fn on_end_acks(&mut self, now: Instant, in_flight: u64, app_limited: bool, largest: Option<u64>) {
@@ -156,7 +140,9 @@ mod tests {
     fn window_after(floor: u64, lost_of: u64, persistent: bool) -> u64 {
         #[allow(clippy::disallowed_methods, reason = "the test needs any instant")]
         let start = Instant::now();
-        let mut controller = Congestion::new(floor, start, PACKET as u16);
+        let cubic = Arc::new(CubicConfig::default()).build(start, PACKET as u16);
+        let mut controller =
+            Congestion { cubic, floor, acked: 0, lost: 0, queued: false, total: Acknowledged::default() };
         for packet in 1..20_000 {
             let sent = start + Duration::from_millis(packet);
             match packet % lost_of {

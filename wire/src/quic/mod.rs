@@ -25,7 +25,6 @@ pub mod endpoint;
 mod frame;
 #[doc(hidden)]
 pub mod fuzzing;
-mod own_queue;
 pub mod peer;
 pub mod peers;
 #[doc(hidden)]

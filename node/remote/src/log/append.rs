@@ -225,7 +225,7 @@ impl Stream {
                 let Some(job) = self.waiting.recv().await else { return };
                 self.unsent.push_back(job);
             }
-            let nodes = self.log.healthy();
+            let nodes = self.nodes();
             if nodes.is_empty() {
                 self.set_error(no_log_node());
             }
@@ -263,6 +263,20 @@ impl Stream {
             tried.failed(&node.node, acknowledged);
             self.unsent.retain(|job| !job.done.is_closed());
         }
+    }
+
+    /// The log nodes in the order in which to try them. On a full link, one late answer ejects the own one. Bulk entries still go there:
+    /// by any other, they would cross a link once more.
+    fn nodes(&self) -> Vec<NodeAddress> {
+        let mut nodes = self.log.healthy();
+        if self.class == Class::Bulk {
+            let is_own = |node: &NodeAddress| node.datacenter == self.log.datacenter;
+            let ejected =
+                Vec::from_iter(self.log.nodes().into_iter().filter(|node| is_own(node) && !nodes.contains(node)));
+            let first_away = nodes.iter().position(|node| !is_own(node)).unwrap_or(nodes.len());
+            nodes.splice(first_away..first_away, ejected);
+        }
+        nodes
     }
 
     /// Notes why a log node failed. False if appends were acknowledged since the last failure.

@@ -45,7 +45,7 @@ fn a_load_takes_about_the_time_of_its_bytes() {
         run(1, async move |site| {
             site.limit_links(mbit(20));
             let cost = measure(&site, load(site.client(datacenter), BATCHES)).await?;
-            ensure!(cost.time < 1.9 && cost.slowest_small_call < ms(1500), "{datacenter}: {cost:?}");
+            ensure!(cost.time < 1.8 && cost.slowest_small_call < ms(1500), "{datacenter}: {cost:?}");
             Ok(())
         });
     }
@@ -57,7 +57,7 @@ fn a_load_over_shared_uplinks_with_long_queues_causes_no_election() {
     run(2, async |site| {
         DATACENTERS.iter().for_each(|from| site.limit_uplink(from, Some(Bottleneck { queue: seconds(1), ..mbit(20) })));
         let cost = measure(&site, load(site.client("or"), BATCHES)).await?;
-        ensure!(cost.time < 3.5 && cost.slowest_small_call < seconds(4), "{cost:?}");
+        ensure!(cost.time < 4.0 && cost.slowest_small_call < seconds(5), "{cost:?}");
         Ok(())
     });
 }
