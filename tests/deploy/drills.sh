@@ -11,13 +11,12 @@ needs curl ip tc prlimit python3
 
 all_drills=(thin_links large_packets few_files blocked_stderr full_views refused_uploads little_memory)
 datacenters=(va or ie)
-declare -A ip=([va]=192.0.2.1 [or]=192.0.2.2 [ie]=192.0.2.3) pids
-memory_group=
+declare -A ip=([va]=192.0.2.1 [or]=192.0.2.2 [ie]=192.0.2.3) pids=()
+memory_group='' on_disk=
 unset BEAM_TOPOLOGY BEAM_CERTS BEAM_URL
 
 stop_all() {
-    ((${#pids[@]} == 0)) || kill -KILL "${pids[@]}" 2>/dev/null || true
-    wait 2>/dev/null
+    { ((${#pids[@]} == 0)) || kill -KILL "${pids[@]}" || true; wait; } 2>/dev/null
     pids=()
 }
 
@@ -26,6 +25,7 @@ clean_up() {
     stop_all
     findmnt -rno TARGET | grep "^$work/" | xargs -r umount --lazy
     [[ -z $memory_group ]] || rmdir "$memory_group"
+    [[ -z $on_disk ]] || rm -rf "$on_disk"
 }
 
 make_network() {
@@ -43,10 +43,10 @@ make_network() {
     done
 }
 
-beam_in() { ip netns exec "$1" "$BEAM" "${@:2}" --datacenter "$1"; } # DATACENTER ARGUMENT...
+beam_in() { BEAM_LOG=error ip netns exec "$1" "$BEAM" "${@:2}" --datacenter "$1"; } # DATACENTER ARGUMENT...
 
 start_node() { # NAME
-    ip netns exec "${1%%-*}" "$BEAM" node --name "$1" --data "data/$1" --metrics "127.0.0.1:$((9100 + ${#pids[@]}))" 2>>"$1.log" &
+    ip netns exec "${1%%-*}" "$BEAM" node --name "$1" --data "data/$1" 2>>"$1.log" &
     pids[$1]=$!
 }
 
@@ -56,7 +56,7 @@ is_led_by() { prints "\"leader\": *\"$1\"" beam_in or log info --output json; } 
 start_cluster() {
     local dc node
     "$BEAM" topology init va="${ip[va]}" or="${ip[or]}" ie="${ip[ie]}" &>setup.log
-    sed -i '/^\[log\]/a segment_mib = 1' topology.toml
+    printf '[log]\npreferred = "va"\nsegment_mib = 1\n' >>topology.toml
     { "$BEAM" cert ca && "$BEAM" cert node && "$BEAM" cert client --role admin admin; } &>>setup.log
     for dc in "${datacenters[@]}"; do
         for node in log 1 2; do start_node "$dc-$node"; done
@@ -67,10 +67,7 @@ start_cluster() {
     eventually is_led_by va-log
 }
 
-# One node, whose files are on a disk of this size.
-start_server() { # SIZE
-    mkdir beam-data
-    mount -t tmpfs -o "size=$1" drills beam-data
+start_server() {
     (
         [[ -z $memory_group ]] || echo $BASHPID >"$memory_group/cgroup.procs"
         exec "$BEAM" serve &>serve.log
@@ -119,7 +116,7 @@ beside_small_requests() { # SECONDS COMMAND...
 
 timed() { # WHAT COMMAND...
     local began=$EPOCHREALTIME
-    "${@:2}" >/dev/null
+    "${@:2}" >/dev/null 2>>commands.log
     awk -v what="$1" -v began="$began" -v now="$EPOCHREALTIME" 'BEGIN { printf "   %s: %.1f s\n", what, now - began }'
 }
 
@@ -218,7 +215,9 @@ has_at_most() { (($(mib_in "$2") <= $1)); } # MIB DIRECTORY
 
 drill_refused_uploads() {
     local upload
-    start_server 600m
+    mkdir beam-data
+    mount -t tmpfs -o size=600m drills beam-data
+    start_server
     for upload in {1..25}; do
         { facts "upload$upload" 60000 500 && echo invalid; } >upload.nt
         prints '^(400|507)$' status_of '/store?default' -H 'Content-Type: application/n-triples' --data-binary @upload.nt
@@ -249,7 +248,11 @@ limit_memory() { # BYTES
 drill_little_memory() {
     local key queries=()
     limit_memory $((1 << 30))
-    start_server 600m
+    # Files in memory would count toward the limit.
+    on_disk=$(mktemp -d -p /var/tmp)
+    mkdir beam-data
+    mount --bind "$on_disk" beam-data
+    start_server
     facts text 150000 66 >texts.nt
     "$BEAM" load texts.nt >/dev/null
     key=$(printf ', ?o%.0s' {1..30})
@@ -260,7 +263,8 @@ drill_little_memory() {
     wait "${queries[@]}" || true
 
     kill -0 "${pids[serve]}" || fail "the kernel has ended the node"
-    echo "   $(grep -c 150000 answers) of 8 large queries are answered, with at most $(awk '/VmHWM/ { print int($2 / 1024) }' "/proc/${pids[serve]}/status") MiB"
+    grep -v 'n$\|^$\|1 row' answers | sort | uniq -c >&2
+    echo "   $(grep -c 150000 answers || true) of 8 large queries are answered, with at most $(awk '/VmHWM/ { print int($2 / 1024) }' "/proc/${pids[serve]}/status") MiB"
     prints 150000 "$BEAM" query 'SELECT (COUNT(*) AS ?n) { ?s ?p ?o }'
     stop_all
     rmdir "$memory_group"

@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// Mean time between two checks: at full write speed the log grows by a few segments meanwhile.
 const INTERVAL: Duration = Duration::from_secs(30);
+/// The time between two checks while the disk of a log node is short of room.
+const SHORT_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a log node may take to report its state.
 const INFO_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the log may take to commit a truncation.
@@ -33,7 +35,10 @@ pub(super) async fn truncate_regularly(
 ) {
     loop {
         // With jitter: all api nodes would otherwise ask at once.
-        env.sleep(INTERVAL.mul_f64(0.5 + env.random_below(1000) as f64 / 1000.0)).await;
+        let due = env.now() + INTERVAL.mul_f64(0.5 + env.random_below(1000) as f64 / 1000.0);
+        env.sleep(SHORT_INTERVAL).await;
+        let _timed_out = env.timeout_at(due, space.until_log_is_short()).await;
+
         match truncate(&env, &log, &views, &fanout, &space, &options).await {
             Ok(None) => {}
             Ok(Some((before, truncation))) if truncation.despite.is_empty() => {

@@ -11,8 +11,6 @@ mod continuous;
 mod cuts;
 mod database_backups;
 mod databases;
-#[allow(clippy::all, reason = "x")]
-mod dbg;
 mod erase;
 mod export;
 mod exposure;

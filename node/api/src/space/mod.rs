@@ -39,6 +39,8 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(50);
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long an insert that may not fit waits until the views have applied those before it.
 const WAIT_MAX: Duration = Duration::from_secs(5);
+/// A log is short of room when less than so many reserves are left for inserts. A fast writer takes some seconds to fill them.
+const SHORT_RESERVES: u64 = 2;
 
 /// What this node knows of the disks of the cluster.
 pub(crate) struct Space {
@@ -58,6 +60,13 @@ struct Known {
     asked: Option<Instant>,
     reports: BTreeMap<Name, Report>,
     limits: Limits,
+}
+
+impl Known {
+    fn is_log_short(&self) -> bool {
+        let mut rooms = self.reports.values().filter_map(|report| report.reply.log);
+        rooms.any(|room| room.for_inserts() < room.reserve_bytes * SHORT_RESERVES)
+    }
 }
 
 impl Space {
@@ -93,8 +102,12 @@ impl Space {
 
     /// Whether the disk of a log node is so full that the log should retain no more than it must.
     pub fn is_log_short(&self) -> bool {
-        let is_short = |report: &Report| report.reply.log.is_some_and(|room| room.for_inserts() < room.reserve_bytes);
-        self.known.read(|known| known.reports.values().any(is_short))
+        self.known.read(Known::is_log_short)
+    }
+
+    /// Waits until [`Space::is_log_short`].
+    pub async fn until_log_is_short(&self) {
+        self.known.wait_for(|known| known.is_log_short().then_some(())).await;
     }
 
     /// Runs without end.

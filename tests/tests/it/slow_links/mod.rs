@@ -43,7 +43,6 @@ fn small(topology: &mut Topology) {
 
 impl Site {
     async fn start(world: SimWorld) -> Result<Site> {
-        crate::dbg::on();
         let mut cluster = SimCluster::start(world.with_sizes(Sizes::default()), 0.0, small).await?;
         let clients = cluster.clients_everywhere(seconds(60)).await?;
         let site = Site { env: cluster.env(), log: cluster.log(&name("or"))?, clients, cluster };

@@ -28,7 +28,6 @@ fn run(seed: u64, story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static) 
 fn run_with_memory(seed: u64, memory_mib: Option<u32>, story: impl AsyncFnOnce(Site) -> Result<()> + Send + 'static) {
     with_large_stack(move || {
         SimWorld::run(seed, async |world| {
-            crate::dbg::on();
             let mut cluster = SimCluster::start(world.with_sizes(Sizes::default()), 0.0, |topology| {
                 topology.verdicts.slots_log2 = 12;
                 topology.query.memory_mib = memory_mib;
