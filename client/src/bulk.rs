@@ -95,13 +95,7 @@ impl Client {
                     let mut parts = Parts::new(self, whole.id);
                     for (facts, insert) in [(&whole.deletes, false), (&whole.inserts, true)] {
                         for fact in facts {
-                            let fact = fact.fact(&ids);
-                            let own_terms =
-                                [fact.subject, fact.predicate, fact.object, fact.graph].map(|id| terms.get(&id));
-                            parts
-                                .make_room(own_terms.into_iter().flatten().copied().map(Builder::bytes_of_term).sum())
-                                .await?;
-                            parts.builder.add(insert, &fact, |id| terms.get(id).copied());
+                            parts.builder.add(insert, &fact.fact(&ids), |id| terms.get(id).copied());
                             parts.send_if_full().await?;
                         }
                     }
@@ -232,7 +226,6 @@ impl BulkTransaction {
         if matches!(&graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH) && self.shapes.bytes() < SHAPES_BYTES {
             add_to(&mut self.shapes, fact.clone(), graph.clone())?;
         } else {
-            self.parts.make_room(Builder::bytes_of(&fact, graph.as_ref())).await?;
             self.parts.builder.add_terms(is_insert, &fact, graph.as_ref())?;
         }
         if self.client.env().sizes().is_exceeded(Size::CommitBytes, self.parts.builder.bytes()) {

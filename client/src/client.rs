@@ -6,6 +6,7 @@ use crate::nodes::ApiNodes;
 use crate::pace::Pace;
 use crate::request::{Request, Requests};
 use beam_certs::CredentialFiles;
+use beam_wire::command::Part;
 use beam_wire::database::{DatabaseName, DatabaseNameError};
 use beam_wire::env::{Env, Task};
 use beam_wire::message::Kind;
@@ -88,6 +89,8 @@ pub struct Client {
     pub(crate) calls_out: bool,
     /// Whether its writes are the batches of a load, which api nodes hold back on purpose.
     pub(crate) is_loading: bool,
+    /// Its commands are the pieces of a part that inserts nothing.
+    pub(crate) only_deletes: bool,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,
     /// The query or update that the calls of this clone belong to.
@@ -172,6 +175,7 @@ impl Client {
             text_bytes: 0,
             calls_out: false,
             is_loading: false,
+            only_deletes: false,
             ends: None,
             request: None,
             user: None,
@@ -236,6 +240,11 @@ impl Client {
     /// A clone for calls that may outlive the current one, each with this timeout.
     pub(crate) fn for_background(&self, timeout: Duration) -> Client {
         Client { timeout, ends: None, request: None, ..self.clone() }
+    }
+
+    /// A clone for the calls that send this part of a large transaction.
+    pub(crate) fn for_part(&self, part: &Part) -> Client {
+        Client { only_deletes: part.inserts.is_empty(), ..self.for_load() }
     }
 
     /// A clone for the calls that send this command.

@@ -332,7 +332,11 @@ impl Client {
         let database = self.own_database()?;
         let client = self.for_command(&command);
         let sending = client.anywhere(Kind::ApiTransact, Changes::Same(id), |peer, deadline| {
-            let options = TransactOptions { user: self.user.clone(), is_user_admin: self.is_user_admin };
+            let options = TransactOptions {
+                user: self.user.clone(),
+                is_user_admin: self.is_user_admin,
+                only_deletes: self.only_deletes,
+            };
             let request = TransactRequest { command: command.clone(), wait: wait(), options };
             let request = InDatabase::new(database.clone(), request);
             Box::pin(copies.send(async move { peer.ask(&request, deadline).await }))

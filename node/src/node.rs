@@ -15,7 +15,7 @@ mod spare;
 mod start;
 mod vitals;
 
-pub use memory::MemoryPlan;
+pub use memory::{GatewayPlace, MemoryPlan};
 pub use readiness::NotReady;
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
 
@@ -138,6 +138,17 @@ impl NodeOptions {
             topology,
             name,
         })
+    }
+
+    /// Leaves a part of the memory to a gateway in the same process.
+    #[must_use]
+    pub fn beside_gateway(mut self) -> NodeOptions {
+        let (root, node) = (Path::new("/"), self.topology.node(&self.name));
+        let gateway_bytes = GatewayPlace::BesideNode.memory_bytes(root).unwrap_or(0);
+        if let Some(memory) = node.and_then(|node| MemoryPlan::beside(gateway_bytes, root, &self.topology, node)) {
+            (self.memory, self.view_store.cache_bytes) = (Some(memory), memory.cache_bytes);
+        }
+        self
     }
 }
 

@@ -305,17 +305,17 @@ tests:
   - name: a disk is slow, a link loses packets, and a log is opened again
     interval: 1m
     input_series:
-      - { series: 'beam_node_ailments{cluster="c",instance="g1",datacenter="va",node="n1",kind="slow_disk"}', values: 0x4 1x10 }
-      - { series: 'beam_node_ailments{cluster="c",instance="g2",datacenter="va",node="n1",kind="slow_disk"}', values: 0x4 1x10 }
-      - { series: 'beam_node_ailments{cluster="c",instance="g1",datacenter="va",node="n1",kind="lossy_link"}', values: 1x15 }
+      - { series: 'beam_node_findings{cluster="c",instance="g1",datacenter="va",node="n1",kind="slow_disk"}', values: 0x4 1x10 }
+      - { series: 'beam_node_findings{cluster="c",instance="g2",datacenter="va",node="n1",kind="slow_disk"}', values: 0x4 1x10 }
+      - { series: 'beam_node_findings{cluster="c",instance="g1",datacenter="va",node="n1",kind="lossy_link"}', values: 1x15 }
       - { series: 'beam_node_packets_sent_total{cluster="c",instance="g1",datacenter="va",node="n1",to="ie"}', values: 0+1000x15 }
       - { series: 'beam_node_packets_lost_total{cluster="c",instance="g1",datacenter="va",node="n1",to="ie"}', values: 0+400x15 }
       - { series: 'beam_node_packets_sent_total{cluster="c",instance="g1",datacenter="va",node="n1",to="or"}', values: 0+1000x15 }
       - { series: 'beam_node_packets_lost_total{cluster="c",instance="g1",datacenter="va",node="n1",to="or"}', values: 0+10x15 }
       - { series: 'beam_log_reopenings_total{cluster="c",instance="g1",datacenter="va",node="n1"}', values: 0x9 1x5 }
     alert_rule_test:
-      - { alertname: BeamNodeAiling, eval_time: 6m, exp_alerts: [] }
-      - alertname: BeamNodeAiling
+      - { alertname: BeamNodeDegraded, eval_time: 6m, exp_alerts: [] }
+      - alertname: BeamNodeDegraded
         eval_time: 8m
         exp_alerts:
           - exp_labels: { severity: warning, cluster: c, datacenter: va, node: n1, kind: slow_disk }

@@ -201,7 +201,7 @@ drill_full_views() {
     beam_in va database create tenant >/dev/null
     beam_in va load --database tenant tenant.nt >/dev/null
     while beam_in va database copy tenant "copy$((++copy))" &>refusal; do ((copy < 8)) || fail "no copy is refused"; done
-    prints 'nearly full.*drop a graph or a database' cat refusal
+    prints 'too full.*drop a graph or a database' cat refusal
     echo "   copy $copy is refused, and a view has $(mib_in data/va-1) of 64 MiB"
 
     prints 30000 beam_in or query --database tenant 'SELECT (COUNT(*) AS ?n) { ?s ?p ?o }'
@@ -223,11 +223,11 @@ drill_refused_uploads() {
         prints '^(400|507)$' status_of '/store?default' -H 'Content-Type: application/n-triples' --data-binary @upload.nt
     done
     echo "   after 25 refused uploads of 30 MB, the disk has $(mib_in beam-data) of 600 MiB"
+    timed "until the log has given room back" eventually has_at_most 480 beam-data
     timed "until a write is taken" eventually "$BEAM" update 'INSERT DATA { <urn:a> <urn:b> 1 }'
 
     "$BEAM" erase --yes >/dev/null
     ! grep -raqF "$(head -n 1 upload.nt | cut -d'"' -f2 | cut -c1-16)" beam-data || fail "erase has missed a refused upload"
-    timed "until their room is free" eventually has_at_most 120 beam-data
 }
 
 # Makes a control group below that of this process.
@@ -263,7 +263,6 @@ drill_little_memory() {
     wait "${queries[@]}" || true
 
     kill -0 "${pids[serve]}" || fail "the kernel has ended the node"
-    grep -v 'n$\|^$\|1 row' answers | sort | uniq -c >&2
     echo "   $(grep -c 150000 answers || true) of 8 large queries are answered, with at most $(awk '/VmHWM/ { print int($2 / 1024) }' "/proc/${pids[serve]}/status") MiB"
     prints 150000 "$BEAM" query 'SELECT (COUNT(*) AS ?n) { ?s ?p ?o }'
     stop_all

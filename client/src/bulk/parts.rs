@@ -5,7 +5,6 @@ use crate::error::ClientError;
 use crate::load::{BATCH_PAUSE, PATIENCE, is_temporary};
 use beam_wire::command::{Command, PartBuilder, Release};
 use beam_wire::env::{Size, Task};
-use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::space::RENEW_EVERY;
 use beam_wire::{LogIndex, TransactionId};
 use bytes::Bytes;
@@ -59,22 +58,20 @@ impl Parts {
         self.lease.as_ref().is_some_and(|lease| lease.may_commit.swap(may_commit, Relaxed))
     }
 
-    /// Sends the current part if a fact of this size would make it larger than an entry. It would then travel in pieces, which api nodes
-    /// take for inserts. The long terms of a larger fact may be in the part already.
-    pub async fn make_room(&mut self, fact_bytes: usize) -> Result<(), ClientError> {
-        let would_overflow = self.builder.bytes() + fact_bytes > BODY_BYTES_MAX - 1024;
-        if would_overflow && fact_bytes <= BODY_BYTES_MAX / 2 { self.send().await } else { Ok(()) }
-    }
-
     pub async fn send_if_full(&mut self) -> Result<(), ClientError> {
         let is_full = self.client.env().sizes().is_reached(Size::PartBytes, self.builder.bytes());
         if is_full { self.send().await } else { Ok(()) }
     }
 
     pub async fn send(&mut self) -> Result<(), ClientError> {
-        let part = std::mem::take(&mut self.builder).build(self.id).into_bodies();
+        let part = std::mem::take(&mut self.builder).build(self.id);
         let lease = self.lease.get_or_insert_with(|| Lease::begin(&self.client, self.id));
-        self.sending.push_back(Box::pin(append(self.client.clone(), self.id, part, lease.last.clone())));
+        self.sending.push_back(Box::pin(append(
+            self.client.for_part(&part),
+            self.id,
+            part.into_bodies(),
+            lease.last.clone(),
+        )));
         while self.sending.len() >= PARTS_IN_FLIGHT {
             self.received().await?;
         }
@@ -163,7 +160,7 @@ async fn append(
     let (deadline, mut appended) = (client.deadline_after(PATIENCE), Vec::new());
     for body in bodies {
         let version = loop {
-            match client.for_load().for_one_call().append(id, body.clone(), false).await {
+            match client.for_one_call().append(id, body.clone(), false).await {
                 Err(error) if is_temporary(&error) && client.env().now() + BATCH_PAUSE < deadline => {
                     client.env().sleep(BATCH_PAUSE).await;
                 }

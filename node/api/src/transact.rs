@@ -19,8 +19,8 @@ use tokio::time::Instant;
 enum Checked {
     /// The entry that commits a transaction.
     Commit(PlannedWrite),
-    /// A part of the transaction with this id.
-    Part(TransactionId, SettingsWrite, Growth),
+    /// A part of the transaction with this id. It is unknown what a piece inserts.
+    Part(TransactionId, SettingsWrite, Option<Growth>),
     /// The client has given up a transaction that has parts.
     Release(Release),
 }
@@ -57,6 +57,7 @@ pub(crate) async fn transact(
             Ok(TransactReply { version: writes.release(release, recent.epoch).await?, verdict: None })
         }
         Checked::Part(id, settings, growth) => {
+            let growth = growth.unwrap_or(if request.options.only_deletes { Growth::None } else { Growth::Inserts });
             writes.authorize(settings, sender).await?;
             let recent = writes.versions.recent(deadline).await?;
             check_id(writes, id, recent)?;
@@ -122,12 +123,12 @@ fn check(body: &Bytes) -> Result<Checked, CallError> {
             if part.format() > BULK_FORMAT {
                 return Err(CallError::never(Code::TooLarge, "a part with so long a fact must be written in pieces"));
             }
-            Ok(Checked::Part(part.id, SettingsWrite::of_part(&part)?, Growth::of(&part.terms, &part.inserts)))
+            Ok(Checked::Part(part.id, SettingsWrite::of_part(&part)?, Some(Growth::of(&part.terms, &part.inserts))))
         }
         Command::Piece(piece) => {
             piece.check_size().map_err(too_large)?;
             // One piece may be a whole part.
-            Ok(Checked::Part(piece.id, SettingsWrite::of_joined(&piece.bytes)?, Growth::Inserts))
+            Ok(Checked::Part(piece.id, SettingsWrite::of_joined(&piece.bytes)?, None))
         }
         _ => Err(CallError::never(Code::Denied, "clients may append nothing but transactions")),
     }

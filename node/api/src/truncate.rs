@@ -71,8 +71,8 @@ async fn truncate(
     let options = topology.map_or_else(|| options.clone(), |topology| options.in_topology(&topology.get()));
     let options = options.with(all.iter().map(|(address, _)| &address.datacenter)).with_backups(&backups.backups);
     let options = match space.is_log_short() {
-        // Entries that no view and no backup needs are not worth a full disk.
-        true => TruncateOptions { keep: None, keep_from: None, keep_entries: 0, min_bytes: 0, ..options },
+        // Entries that no view and no backup needs are not worth a full disk. No truncation removes the last one.
+        true => TruncateOptions { keep: None, keep_from: None, keep_entries: 1, min_bytes: 0, ..options },
         false => TruncateOptions { keep_from: fanout.kept_from(options.keep).await, ..options },
     };
     let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else { return Ok(None) };

@@ -30,6 +30,8 @@ pub struct Exchange<'g> {
     pub shares: &'g Shares,
     /// The memory of the texts that all requests are checking.
     pub texts: &'g Pool,
+    /// The most memory of one upload, if the gateway has little.
+    pub upload_bytes: Option<u64>,
     pub running: &'g Running,
     pub errors: &'g Arc<Errors>,
     pub connection: &'g Arc<Connection>,
@@ -112,17 +114,22 @@ impl Exchange<'_> {
         self.permit_within(work, self.timeout()?).await
     }
 
+    /// The most memory of an upload, if its token or the gateway has less than usual.
+    pub fn upload_bytes(&self) -> Option<u64> {
+        self.caller.limits.memory_bytes.into_iter().chain(self.upload_bytes).min()
+    }
+
     /// As [`Exchange::permit`], with another time limit.
     pub async fn permit_within(&self, work: Work, patience: Duration) -> Result<Permit, Problem> {
         let (deadline, what) = (self.env().now() + patience, work.plural());
         let mut _of_caller = Vec::new();
         for shares in self.caller.shares() {
             let too_many =
-                |_| Problem::too_many(format!("{} runs at most {} {what} at once", self.caller, (shares.places)(work)));
+                |_| Problem::too_many(format!("{} runs at most {} {what} at once", self.caller, shares.places(work)));
             _of_caller.push(self.env().timeout_at(deadline, shares.enter(work)).await.map_err(too_many)?);
         }
         let _of_gateway = self.env().timeout_at(deadline, self.shares.enter(work)).await.map_err(|_| {
-            let detail = format!("too many requests: {} {what} run on this gateway", work.in_all());
+            let detail = format!("too many requests: {} {what} run on this gateway", self.shares.places(work));
             Problem::of_code(Code::Overloaded, detail)
         })?;
         Ok(Permit { _of_caller, _of_gateway })

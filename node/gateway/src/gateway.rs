@@ -11,6 +11,7 @@ use super::health::Health;
 use super::known::Known;
 use super::login::{self, Login};
 use super::mcp::{self, Mcp};
+use super::memory::Budgets;
 use super::monitor::Monitor;
 use super::page::{self, Controls, Running};
 use super::parameters::Parameters;
@@ -19,7 +20,6 @@ use super::rdf4j::{self, WriteStep};
 use super::rights::Right;
 use super::route::{Address, Route};
 use super::server::Server;
-use super::share::{Shares, Work};
 use super::site::{self, Readers, Site};
 use super::tokens::TokensError;
 use super::{datasets, key, shacl, sparql, store};
@@ -27,7 +27,6 @@ use beam_client::Client;
 use beam_control::telemetry::audit::Audit;
 use beam_control::telemetry::traces;
 use beam_control::telemetry::traces::Span;
-use beam_engine::Pool;
 use beam_wire::DatabaseName;
 use beam_wire::env::{Env, Task, Watched};
 use beam_wire::topology::Topology;
@@ -65,6 +64,8 @@ pub struct GatewayOptions {
     pub controls: Option<Controls>,
     /// Why a node in this process must be restarted. While there is a reason, `/health/live` fails.
     pub needs_restart: Arc<Watched<Option<String>>>,
+    /// What its uploads and the texts that it checks may take together.
+    pub memory_bytes: Option<u64>,
 }
 
 impl GatewayOptions {
@@ -81,6 +82,7 @@ impl GatewayOptions {
             mcp,
             drain,
             controls: None,
+            memory_bytes: None,
             needs_restart,
         }
     }
@@ -151,7 +153,19 @@ pub fn start(upstream: Upstream, options: GatewayOptions) -> BoxFuture<'static, 
 
 async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, GatewayError> {
     options.check()?;
-    let GatewayOptions { listen, site, tokens, login, audit, limits, mcp, drain, controls, needs_restart } = options;
+    let GatewayOptions {
+        listen,
+        site,
+        tokens,
+        login,
+        audit,
+        limits,
+        mcp,
+        drain,
+        controls,
+        needs_restart,
+        memory_bytes,
+    } = options;
     let drain = Arc::new(Drain::new(drain));
     let Upstream { topology, clients: [client, status, metrics, health] } = upstream;
     let (env, tls) = (client.env().clone(), site.tls.clone());
@@ -169,8 +183,7 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
         controls,
         health: Health::new(health, drain.clone(), needs_restart),
         known: Known::default(),
-        shares: Shares::new(Work::in_all),
-        texts: Pool::default(),
+        budgets: Budgets::within(memory_bytes),
         running: Running::default(),
         started: env.unix_time(),
     });
@@ -191,8 +204,7 @@ struct Gateway {
     controls: Option<Controls>,
     health: Health,
     known: Known,
-    shares: Shares,
-    texts: Pool,
+    budgets: Budgets,
     running: Running,
     /// In Unix time.
     started: Duration,
@@ -355,8 +367,9 @@ impl Gateway {
             cluster: &self.client.database(database.as_str()),
             database: &database,
             known: &self.known,
-            shares: &self.shares,
-            texts: &self.texts,
+            shares: &self.budgets.shares,
+            texts: &self.budgets.texts,
+            upload_bytes: self.budgets.upload_bytes,
             running: &self.running,
             errors: &self.monitor.errors,
             connection,

@@ -39,6 +39,7 @@ mod known;
 mod label_properties;
 pub mod login;
 pub mod mcp;
+mod memory;
 mod monitor;
 mod negotiate;
 pub mod page;

@@ -155,7 +155,7 @@ async fn read(
     let reading = Reading(allowance.clone());
 
     let graph = if let Subject::Graph(graph) = subject { term(graph) } else { None };
-    let memory_bytes = exchange.caller.limits.memory_bytes.unwrap_or(MEMORY_BYTES).min(MEMORY_BYTES);
+    let memory_bytes = exchange.upload_bytes().unwrap_or(MEMORY_BYTES).min(MEMORY_BYTES);
     let parse = move || {
         let mut changes = Changes::new(memory_bytes as usize);
         let reader = PatchReader::of_body(input, "body", encoding, allowance)?;

@@ -56,14 +56,19 @@ impl Work {
 
 /// The places for each kind of work, of a gateway, a token or an address.
 pub struct Shares {
-    /// How many there are.
-    pub places: fn(Work) -> usize,
+    places: [usize; Work::ALL.len()],
     free: [Arc<Semaphore>; Work::ALL.len()],
 }
 
 impl Shares {
-    pub fn new(places: fn(Work) -> usize) -> Shares {
-        Shares { places, free: Work::ALL.map(|work| Arc::new(Semaphore::new(places(work)))) }
+    pub fn new(places: impl Fn(Work) -> usize) -> Shares {
+        let places = Work::ALL.map(places);
+        Shares { places, free: places.map(|count| Arc::new(Semaphore::new(count))) }
+    }
+
+    /// How many places there are.
+    pub fn places(&self, work: Work) -> usize {
+        self.places[work as usize]
     }
 
     /// Waits for a place.

@@ -218,7 +218,7 @@ impl<'e> Upload<'e> {
 /// The limit of a body with RDF, and what its parser may use.
 pub fn limits(exchange: &Exchange<'_>) -> (SizeLimit, Allowance) {
     let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
-    let allowance = match exchange.caller.limits.memory_bytes {
+    let allowance = match exchange.upload_bytes() {
         Some(memory_bytes) => Allowance::new(limit.bytes, memory_bytes).holding_little_text(),
         None => Allowance::new(limit.bytes, MEMORY_BYTES as u64),
     };

@@ -6,6 +6,7 @@ use super::logging::note;
 use super::signals::{StopSignals, hangups};
 use super::threads::Process;
 use super::{duration, service, with_port_hint};
+use crate::node::GatewayPlace;
 use anyhow::{Context, Result, ensure};
 use beam_control::telemetry::audit::AuditFile;
 use beam_gateway::access::{Limits, TokenOptions};
@@ -199,6 +200,7 @@ pub fn run(args: Args) -> Result<()> {
         super::logging::never_block(&process)?;
         let state = connection.state.clone().unwrap_or_else(|| connection.certs());
         let mut options = args.gateway.options(&process, &state)?;
+        options.memory_bytes = GatewayPlace::Alone.memory_bytes(Path::new("/"));
         let audit = args.gateway.audit.open(&process)?;
         options.audit = audit.as_ref().map(AuditFile::audit);
         options.limits.timeout = connection.limit();

@@ -18,6 +18,7 @@ use super::threads::Process;
 use super::{causes, service, with_port_hint};
 use crate::load::files::{Files, find};
 use crate::local::{DATA, Local, node_directory};
+use crate::node::GatewayPlace;
 use anyhow::{Context, Result, anyhow};
 use beam_client::Client;
 use beam_control::health::Restoring;
@@ -88,6 +89,7 @@ pub fn run(args: Args) -> Result<()> {
         let env = Env::real(Arc::new(Resolver::new(&[])?));
         super::logging::never_block(&env)?;
         let mut options = args.gateway.options(&env, &args.topology.with_file_name(DATA))?;
+        options.memory_bytes = GatewayPlace::BesideNode.memory_bytes(Path::new("/"));
         let audit = args.gateway.audit.open(&env)?;
         options.audit = audit.as_ref().map(AuditFile::audit);
         // A typing error leaves no new database behind.

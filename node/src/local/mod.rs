@@ -200,6 +200,8 @@ impl Local {
         let directory = node_directory(&self.directory, name);
         let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
         let options = NodeOptions { backup: self.backup.clone(), audit: self.audit.clone(), ..options };
+        // A process with one node is that of `beam serve`.
+        let options = if self.own.len() == 1 { options.beside_gateway() } else { options };
         let starting = Node::start_following(env, options, self.live.clone());
         let node = starting.await.with_context(|| format!("cannot start node {name}"))?;
         if self.own.len() == 1 {

@@ -41,14 +41,21 @@ pub struct MemoryPlan {
 impl MemoryPlan {
     /// None if the system does not report its memory as Linux does. `root` is the directory that has `proc` and `sys`.
     pub fn of(root: &Path, topology: &Topology, node: &Node) -> Option<MemoryPlan> {
+        MemoryPlan::beside(0, root, topology, node)
+    }
+
+    /// The same in a process that needs so many bytes for other work.
+    pub(super) fn beside(other_bytes: u64, root: &Path, topology: &Topology, node: &Node) -> Option<MemoryPlan> {
         let limit_bytes = group_limits(root).into_iter().chain(machine_bytes(root)).min()?;
         let views = topology.nodes_with(Role::View).filter(|view| view.address.ip() == node.address.ip()).count();
         let if_role = |role, bytes: u64| if node.has_role(role) { bytes } else { 0 };
         let mib = |mib: u32| u64::from(mib) << 20;
 
         let history_bytes = 8 << topology.verdicts.slots_log2;
-        let fixed_bytes =
-            PROCESS_BYTES + if_role(Role::Log, LOG_BYTES) + if_role(Role::View, VIEW_BYTES + history_bytes);
+        let fixed_bytes = PROCESS_BYTES
+            + other_bytes
+            + if_role(Role::Log, LOG_BYTES)
+            + if_role(Role::View, VIEW_BYTES + history_bytes);
         let free_bytes = (limit_bytes - limit_bytes / SLACK_ONE_IN).saturating_sub(fixed_bytes);
         let caches_of = |cache_bytes: u64| {
             if_role(Role::View, cache_bytes / 8 * VIEW_EIGHTHS)
@@ -73,6 +80,26 @@ impl MemoryPlan {
     pub(super) fn ailment(self) -> Option<Ailment> {
         let MemoryPlan { needed_bytes, limit_bytes, .. } = self;
         (needed_bytes > limit_bytes).then_some(Ailment::TooLittleMemory { needed_bytes, limit_bytes })
+    }
+}
+
+/// Where a gateway runs.
+#[derive(Clone, Copy, Debug)]
+pub enum GatewayPlace {
+    /// In a process of its own.
+    Alone,
+    /// In the process of a node.
+    BesideNode,
+}
+
+impl GatewayPlace {
+    /// What its budgets may take. None unless a container or a systemd unit limits the process.
+    pub fn memory_bytes(self, root: &Path) -> Option<u64> {
+        let limit_bytes = group_limits(root).into_iter().min().filter(|limit| Some(*limit) < machine_bytes(root))?;
+        Some(match self {
+            GatewayPlace::Alone => limit_bytes / 3 * 2,
+            GatewayPlace::BesideNode => limit_bytes / 6,
+        })
     }
 }
 

@@ -66,11 +66,13 @@ pub fn add(samples: &mut Samples) {
     samples.text(type_name::<ApiModify>(), "bound", hex(&Encoded::of(&bound).bytes()));
     let outcome = Outcome { version: at, attempts: 1 };
     samples.add("one", UpdateReply { outcome, effect: None, kept_in: Some(Term::Iri("urn:g".into())) });
-    let options = TransactOptions { user: "ann".parse().ok(), is_user_admin: false };
+    let options = TransactOptions { user: "ann".parse().ok(), ..TransactOptions::default() };
     let mut transact = TransactRequest { command: "c".into(), wait: true, options };
     request(samples, transact.clone());
     transact.options.is_user_admin = true;
     samples.text(type_name::<TransactRequest>(), "of-admin", hex(&Encoded::of(&transact).bytes()));
+    transact.options.only_deletes = true;
+    samples.text(type_name::<TransactRequest>(), "only-deletes", hex(&Encoded::of(&transact).bytes()));
 
     let ids = vec![TermId::DEFAULT_GRAPH];
     let traversal = Traversal { graph: ids[0], transitions: Vec::new(), nodes: Vec::new() };

@@ -123,7 +123,7 @@ impl fmt::Display for Shortage {
         };
         write!(
             f,
-            "{what} nearly full, so nothing was inserted. {node} has {} MiB free, and keeps {} MiB in reserve. {remedy}. Reads and \
+            "{what} too full for this write. {node} has {} MiB free, and keeps {} MiB in reserve. {remedy}. Reads and \
              deletes still work, and inserts resume by themselves",
             room.free_bytes >> 20,
             room.reserve_bytes.div_ceil(1 << 20),

@@ -37,6 +37,8 @@ pub(crate) struct Quota {
 #[derive(Clone, Copy)]
 struct Known {
     read: Instant,
+    /// The settings have changed since.
+    is_outdated: bool,
     /// None without a quota, and if it could not be read.
     usage: Option<Usage>,
 }
@@ -59,7 +61,7 @@ impl Quota {
     pub async fn admit(self: &Arc<Self>, bytes: u64, is_large: bool, deadline: Instant) -> Result<Admitted, CallError> {
         let env = &self.space.env;
         let began = env.now();
-        let age = self.known().map(|known| began - known.read);
+        let age = self.known().filter(|known| !known.is_outdated).map(|known| began - known.read);
         if is_large && age.is_none_or(|age| age > USABLE_FOR) {
             Box::pin(self.read_since(began)).await;
         } else if age.is_none_or(|age| age > FRESH_FOR) {
@@ -68,7 +70,7 @@ impl Quota {
 
         loop {
             let known = *self.known();
-            let Some(Known { read, usage: Some(usage) }) = known else { return Ok(self.ledger.admit(bytes)) };
+            let Some(Known { read, usage: Some(usage), .. }) = known else { return Ok(self.ledger.admit(bytes)) };
             let on_their_way = self.ledger.admitted_bytes() - usage.counted_bytes;
             if usage.used_bytes + on_their_way < usage.quota_bytes {
                 return Ok(self.ledger.admit(bytes));
@@ -84,8 +86,8 @@ impl Quota {
     }
 
     /// The settings of the database have changed.
-    pub fn forget(&self) {
-        *self.known() = None;
+    pub fn note_new_settings(&self) {
+        self.known().iter_mut().for_each(|known| known.is_outdated = true);
     }
 
     fn known(&self) -> MutexGuard<'_, Option<Known>> {
@@ -95,8 +97,8 @@ impl Quota {
     fn refusal(&self, usage: Usage) -> CallError {
         let name = &self.sources.database.name;
         no_room(format_args!(
-            "the database `{name}` takes {} KiB, and its quota is {} KiB, so nothing was inserted. Delete facts, or have an admin run \
-             `beam config set quota SIZE --database {name}`",
+            "the database `{name}` takes {} KiB with the transactions that are on their way, and its quota is {} KiB. Write less, \
+             delete facts, or have an admin run `beam config set quota SIZE --database {name}`",
             usage.used_bytes >> 10,
             usage.quota_bytes >> 10
         ))
@@ -115,7 +117,7 @@ impl Quota {
     /// Waits for a reading that has begun at this time or later.
     async fn read_since(&self, since: Instant) {
         let _turn = self.reading.lock().await;
-        if self.known().is_none_or(|known| known.read < since) {
+        if self.known().is_none_or(|known| known.is_outdated || known.read < since) {
             self.read().await;
         }
     }
@@ -130,7 +132,7 @@ impl Quota {
                 None
             }
         };
-        *self.known() = Some(Known { read, usage });
+        *self.known() = Some(Known { read, is_outdated: false, usage });
     }
 
     async fn usage(&self, deadline: Instant) -> Result<Option<Usage>, CallError> {

@@ -4,12 +4,12 @@ use super::Writes;
 use super::verdict::{judge, verdict, wrong_epoch};
 use crate::space::Admitted;
 use crate::version::resolve::reason_by;
-use beam_wire::command::{Command, FactRef, Verdict};
+use beam_wire::command::{Builder, Command, FactRef, Verdict};
 use beam_wire::database::bare;
 use beam_wire::env::Size;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::settings::SETTINGS_GRAPH;
-use beam_wire::{CallError, Code, Epoch, LogIndex, Retry, Term, TransactionId, Version};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Retry, Term, TermId, TransactionId, Version};
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -47,22 +47,30 @@ pub(super) enum DependsOn {
 }
 
 /// Whether an entry needs room on the disks, and in the quota of its database.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Growth {
-    /// It inserts facts outside of the settings.
-    Inserts,
-    /// It only deletes, changes settings, or commits parts that were admitted before.
+    /// It only deletes, changes a few settings, or commits parts that were admitted before.
     None,
+    /// It inserts other facts.
+    Inserts,
 }
 
 impl Growth {
     /// That of some inserts, given the terms that come with them.
     pub fn of(terms: &[Term], inserts: &[FactRef]) -> Growth {
-        let is_setting = |fact: &FactRef| {
-            let graph = fact.graph.and_then(|position| terms.get(position as usize));
-            matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH)
+        // Any writer may store receipts and prefixes among the settings.
+        const SETTINGS_BYTES_MAX: usize = 8 << 10;
+
+        let term = |position: u32| terms.get(position as usize);
+        let is_setting =
+            |fact: &FactRef| matches!(fact.graph.and_then(term), Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH);
+        let bytes_of = |fact: &FactRef| {
+            let positions = [fact.subject, fact.predicate, fact.object].into_iter();
+            positions.map(|position| term(position).map_or(size_of::<TermId>(), Builder::bytes_of_term)).sum::<usize>()
         };
-        if inserts.iter().all(is_setting) { Growth::None } else { Growth::Inserts }
+        let are_few_settings =
+            inserts.iter().all(is_setting) && inserts.iter().map(bytes_of).sum::<usize>() <= SETTINGS_BYTES_MAX;
+        if are_few_settings { Growth::None } else { Growth::Inserts }
     }
 }
 

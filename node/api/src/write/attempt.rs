@@ -82,6 +82,10 @@ impl<'a> Underway<'a> {
         })
     }
 
+    pub fn id(&self) -> TransactionId {
+        self.write.id
+    }
+
     /// The write is refused for good. Parts that this node has made for it are released, and those of a client are the client's.
     pub fn give_up(&self) {
         self.write.own_parts.iter().for_each(|hold| hold.release_at_end(true));
@@ -221,7 +225,7 @@ impl<'a> Underway<'a> {
         self.append_time = self.writes.env.now() - began;
         self.last_entry = version;
         if self.write.settings != SettingsWrite::None {
-            self.writes.quota.forget();
+            self.writes.quota.note_new_settings();
         }
         if verdict.is_none_or(|verdict| verdict == Verdict::Committed) && !fence.is_marked {
             self.writes.shapes.passed(&self.known, version, self.writes.env.now());

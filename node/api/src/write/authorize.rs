@@ -186,6 +186,7 @@ impl Writes {
                     if part.format() > BULK_FORMAT {
                         self.format.check_takes_long_facts(planned.epoch).await?;
                     }
+                    planned.growth = planned.growth.max(super::Growth::of(&part.terms, &part.inserts));
                     let facts = [&part.deletes[..], &part.inserts];
                     planned.settings = planned.settings.max(SettingsWrite::of(&part.terms, &part.known, facts)?);
                     if writes_shapes(&part.terms, &part.known, facts) {

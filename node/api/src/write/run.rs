@@ -7,6 +7,7 @@ use super::verdict::judge;
 use super::{PlannedWrite, Sender, Writes};
 use crate::version::resolve::reason_by;
 use beam_wire::command::Verdict;
+use beam_wire::message::space::is_no_room;
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Version};
 use futures::future::BoxFuture;
@@ -101,7 +102,12 @@ impl Writes {
                     run.has_crossed_epochs = true;
                     next = Next::Replan;
                 }
-                (Next::Finish, outcome) => {
+                (Next::Finish, mut outcome) => {
+                    if outcome.as_ref().is_err_and(|error| is_no_room(error.code, &error.message))
+                        && let Some(written) = Box::pin(run.committed_before()).await
+                    {
+                        outcome = Ok(written);
+                    }
                     if outcome.as_ref().is_err_and(is_final) {
                         run.underway.iter().for_each(Underway::give_up);
                     }
@@ -186,6 +192,16 @@ impl Run<'_> {
             }
             Err(error) => (None, Err(error)),
         }
+    }
+
+    /// The commit of an earlier request with the same id, which may have taken the room that this one lacks.
+    async fn committed_before(&mut self) -> Option<Written> {
+        let (id, name) = (self.underway.as_ref()?.id(), &self.writes.sources.database.name);
+        let searched = self.writes.committed(id, name, reason_by(self.writes.env.now(), self.order.deadline)).await;
+        let found =
+            searched.inspect_err(|error| tracing::debug!("a refused write was not searched for: {error}")).ok()?;
+        let version = Version { index: found.committed?, ..found.at };
+        Some(Written { version, verdict: Some(Verdict::Duplicate { of: version.index }), plans: self.plans })
     }
 
     fn out_of_time(&self) -> CallError {

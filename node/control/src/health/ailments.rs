@@ -75,7 +75,7 @@ pub(super) fn sentence(nodes: &[Name], datacenter: &Name, ailment: &Ailment) -> 
             format!("the view disk of {node} hangs: the view has saved nothing for {} s", unsaved.as_secs())
         }
         Ailment::NearlyFull { role, room } => format!(
-            "the {role} disk of {node} is nearly full: {} MiB are free, and {} MiB are its reserve. Inserts are refused when {} that full",
+            "the {role} disk of {node} is nearly full: {} MiB are free, and {} MiB are its reserve. Inserts are refused when {} nearly full",
             room.free_bytes >> 20,
             room.reserve_bytes.div_ceil(1 << 20),
             if *role == Role::Log { "most log nodes are" } else { "all its replicas are" },
@@ -105,7 +105,9 @@ pub(super) fn remedy(nodes: &[Name], ailment: &Ailment) -> String {
             format!("check what else uses that disk of {node}, or replace it; the node continues by itself")
         }
         Ailment::NearlyFull { role: Role::Log, .. } => {
-            format!("free space on {node}, or give it a larger disk; the log already retains no more than it must")
+            format!(
+                "free space on {node}, or give it a larger disk; the log is truncated as far as views and backups allow"
+            )
         }
         Ailment::NearlyFull { .. } => {
             format!("delete facts, drop a graph or a database, or give {node} a larger disk")

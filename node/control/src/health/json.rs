@@ -102,8 +102,14 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::Ailing { nodes, datacenter, ailment } => {
             let mut cause =
                 json!({ "kind": ailments::kind_of(ailment), "nodes": names(nodes), "datacenter": datacenter.as_str() });
-            if let Ailment::LossyLink { to, .. } = ailment {
-                cause["to"] = to.as_str().into();
+            match ailment {
+                Ailment::LossyLink { to, .. } => cause["to"] = to.as_str().into(),
+                Ailment::SlowDisk { role, .. }
+                | Ailment::StallingDisk { role, .. }
+                | Ailment::NearlyFull { role, .. } => {
+                    cause["role"] = role.to_string().into();
+                }
+                _ => {}
             }
             cause
         }

@@ -145,12 +145,17 @@ pub fn of_vitals(to: &mut Exposition, vitals: &Vitals) {
     for (other, packets) in &counters.links {
         let labels = [&labels[..], &[("to", other.as_str())]].concat();
         to.add("node_packets_sent_total", "Packets to the nodes of a datacenter.", &labels, packets.sent);
-        to.add("node_packets_lost_total", "Those of them that were lost.", &labels, packets.lost);
+        to.add(
+            "node_packets_lost_total",
+            "Packets to the nodes of a datacenter that were lost.",
+            &labels,
+            packets.lost,
+        );
     }
     for kind in ailments::KINDS {
         let count = ailments.iter().filter(|ailment| ailments::kind_of(ailment) == kind).count();
         let labels = [&labels[..], &[("kind", kind)]].concat();
-        to.add("node_ailments", "Findings about the disks, the links or the process of the node.", &labels, count);
+        to.add("node_findings", "Findings about the disks, the links or the process of the node.", &labels, count);
     }
 }
 

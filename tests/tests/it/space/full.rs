@@ -2,10 +2,11 @@
 
 use super::{Site, TEXT_BYTES, fact, graph, insert, refusal, run};
 use anyhow::{Context, Result, bail, ensure};
-use beam_client::{Builder, Client, Position};
+use beam_client::{Builder, Client, Position, Term};
 use beam_testbed::eventually;
-use beam_tests::seconds;
+use beam_tests::{noise, seconds};
 use beam_wire::message::vitals::ApiReady;
+use beam_wire::settings::SETTINGS_GRAPH;
 
 const DISK_BYTES: u64 = 8 << 20;
 
@@ -145,5 +146,33 @@ fn the_checks_fail_while_no_view_reaches_the_latest_version() {
         views.iter().for_each(|view| site.cluster.set_view_disk_full(view, false));
         inserts_resume(&client).await?;
         Ok(site.admin.check_ready(ApiReady::Write).await?)
+    });
+}
+
+#[test]
+fn a_full_quota_passes_long_deletes_and_repeated_writes_but_no_mass_of_settings() {
+    run(8, async |site| {
+        let iri = |text: &str| Term::Iri(text.into());
+        let long_fact = [iri("urn:a"), iri("urn:text"), Term::string(noise(1, 2_000_000))];
+        let (mut long_insert, mut long_delete) = (Builder::new(), Builder::new());
+        long_insert.insert(long_fact.clone(), None)?;
+        long_delete.delete(long_fact, None)?;
+        site.admin.write(long_insert.clone()).await?;
+        let (at, id) = site.admin.new_id().await?;
+        let mut small = Builder::new();
+        small.insert(fact(0), graph())?;
+        let small = small.build(at.epoch, id, at.index, Vec::new());
+        let first = site.admin.transact(small.clone(), true).await?.version;
+
+        site.admin.set_quota(Some(1000)).await?;
+        fill(&site.admin).await?;
+        ensure!(site.admin.transact(small, true).await?.version == first);
+
+        let mut settings = Builder::new();
+        settings.insert(fact(1), Some(iri(SETTINGS_GRAPH)))?;
+        refusal(site.admin.write(settings).await)?;
+
+        site.admin.write(long_delete).await?;
+        refusal(site.admin.write(long_insert).await).map(drop)
     });
 }
