@@ -8,8 +8,9 @@ use beam_wire::error::Code;
 use beam_wire::ids::Name;
 use beam_wire::message::log::{LogInfo, RoundTrip};
 use beam_wire::quic::Peer;
-use futures::FutureExt;
-use futures::future::join_all;
+use futures::future::{join_all, ready};
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -21,6 +22,8 @@ const MEASURE_WITHIN: Duration = Duration::from_secs(1);
 const QUESTIONS: usize = 5;
 /// Between two attempts to reach a node that is starting as well.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
+/// No queue delays an answer for longer.
+const DELAYED_MAX: Duration = Duration::from_secs(3);
 /// An existing connection is available at once.
 const CONNECTED_WITHIN: Duration = Duration::from_millis(1);
 
@@ -79,12 +82,21 @@ pub(crate) async fn now(group: &Group, network: &Network) -> Vec<RoundTrip> {
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// The round trip within which a majority of the voters has just acknowledged packets. Zero if no majority is connected.
-pub(crate) fn to_majority(group: &Group, network: &Network) -> Duration {
-    let others = group.other_voters();
-    let of = |voter: &LogNode| Some(network.peer(&voter.node, QUICK).now_or_never()?.ok()?.rtt());
-    let mut round_trips = Vec::from_iter(others.values().filter_map(of));
-    round_trips.sort_unstable();
+/// The round trip to a majority of the voters, if it exceeds `usual` now. The estimates of the connections say when to measure it: they
+/// also stay high for a while after a cut.
+pub(crate) async fn delayed_majority(group: &Group, network: &Network, usual: Duration) -> Option<Duration> {
+    let (env, others) = (&group.env, group.other_voters());
     let needed = others.len().div_ceil(2);
-    needed.checked_sub(1).and_then(|farthest| round_trips.get(farthest).copied()).unwrap_or_default()
+    let connected = |voter: &LogNode| network.peer(&voter.node, QUICK).now_or_never()?.ok();
+    let peers = Vec::from_iter(others.values().filter_map(connected));
+    if peers.len() < needed || peers.iter().filter(|peer| peer.rtt() <= usual).count() >= needed {
+        return None;
+    }
+
+    let asked = env.now();
+    let deadline = asked + DELAYED_MAX;
+    let answers: FuturesUnordered<_> = peers.iter().map(|peer| peer.ask(&LogInfo, deadline)).collect();
+    let of_majority = answers.filter(|answer| ready(answer.is_ok())).take(needed).count();
+    let has_answered = env.timeout_at(deadline, of_majority).await.is_ok_and(|count| count == needed);
+    Some(env.now() - asked).filter(|round_trip| has_answered && *round_trip > usual)
 }

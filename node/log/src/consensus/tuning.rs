@@ -19,14 +19,15 @@ use beam_wire::ids::Name;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// How often the round trips are sampled.
 const SAMPLE_EVERY: Duration = Duration::from_secs(10);
 /// The number of samples that are kept of each node: those of a minute.
 const SAMPLES: usize = 6;
-/// How often the node looks for queues, and for how many looks it remembers one: ten seconds.
+/// How often the node looks for queues, and how long it remembers one.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-const LOOKS: usize = 50;
+const QUEUE_REMEMBERED: Duration = Duration::from_secs(10);
 /// No distance explains a longer round trip, so a node that hangs cannot slow the timers down any further.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
@@ -47,7 +48,7 @@ impl Tuning {
         futures::join!(self.sample_distance(first, &distance), self.adjust_timers(&distance));
     }
 
-    /// Keeps the timers long enough for the `distance`, and for the queues of the last looks.
+    /// Keeps the timers long enough for the `distance`, and for recent queues.
     async fn adjust_timers(&self, distance: &Watched<Option<Duration>>) {
         let group = &self.group;
         let settings = &group.options.timer_settings;
@@ -56,14 +57,16 @@ impl Tuning {
         }
         let timers_for = |round_trip| group.clock.timers_for(Timers::for_round_trip(round_trip, settings));
         let at_start = group.timers();
-        let mut queued = VecDeque::from([Duration::ZERO; LOOKS]);
+        let mut queued: VecDeque<(Instant, Duration)> = VecDeque::new();
         loop {
             group.env.sleep(LOOK_EVERY).await;
             let usual = distance.read(|distance| distance.map_or(at_start, timers_for));
-            queued.pop_front();
-            queued.push_back(round_trips::to_majority(group, &self.network));
+            let delayed = round_trips::delayed_majority(group, &self.network, usual.heartbeat).await;
+            let now = group.env.now();
+            queued.retain(|(at, round_trip)| now < *at + QUEUE_REMEMBERED && *round_trip > usual.heartbeat);
+            queued.extend(delayed.map(|round_trip| (now, round_trip)));
 
-            let longest = queued.iter().copied().max().filter(|longest| *longest > usual.heartbeat);
+            let longest = queued.iter().map(|(_, round_trip)| *round_trip).max();
             let wanted = longest.map_or(usual, |longest| timers_for(with_headroom(longest)));
             if is_worth_a_change(group.timers(), wanted) {
                 self.change(wanted).await;

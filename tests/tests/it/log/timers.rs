@@ -65,9 +65,9 @@ fn a_leader_is_elected_over_routes_that_have_become_longer_than_the_first_timers
         assert_eq!((last.heartbeat_ms, last.lease_ms), (100, 300), "76 ms to ie need only the minimum");
 
         set_round_trips(&cluster, 400);
-        cluster.env.sleep(seconds(30)).await;
-        assert_eq!(status(&mut cluster, "log-va").await.lease_ms, 300, "a busy moment delays answers, too");
-        cluster.env.sleep(seconds(50)).await;
+        cluster.env.sleep(seconds(5)).await;
+        assert!(status(&mut cluster, "log-va").await.heartbeat_ms > 400, "the answers of the majority would be lost");
+        cluster.env.sleep(seconds(75)).await;
         for host in HOSTS {
             let grown = status(&mut cluster, host).await;
             assert!(grown.heartbeat_ms > 400 && grown.warnings.is_empty(), "{grown:?}");
