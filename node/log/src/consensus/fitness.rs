@@ -50,7 +50,7 @@ impl Fitness {
     pub fn warning(&self) -> Option<String> {
         let stepped_down = |SlowLinks { to, probe_bytes }: &SlowLinks| {
             format!(
-                "this node has stepped down as leader: its links to {} do not carry {} KiB in a second, and those between the other \
+                "this node has stepped down as leader: its links to {} do not carry {} KiB in time, and those between the other \
                  voters do. Check their bandwidth, packet loss and MTU. It can lead again as soon as they do",
                 names(to),
                 probe_bytes >> 10

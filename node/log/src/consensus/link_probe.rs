@@ -27,6 +27,8 @@ pub(super) const BYTES_MAX: u32 = 16 << 20;
 /// A probe must end within this time and [`ROUND_TRIPS`], in which the window of a connection opens.
 pub(super) const WITHIN: Duration = Duration::from_secs(1);
 const ROUND_TRIPS: u32 = 4;
+/// The queue of a sick link must not prolong its own probe.
+const ROUND_TRIP_MAX: Duration = Duration::from_millis(200);
 
 static FILLING: [u8; BYTES_MIN as usize] = [0; BYTES_MIN as usize];
 
@@ -41,7 +43,7 @@ pub enum Examination {
 
 /// The time that a probe may take.
 pub(super) fn time_limit(group: &Group) -> Duration {
-    WITHIN + group.timers().heartbeat * ROUND_TRIPS
+    WITHIN + group.timers().heartbeat.min(ROUND_TRIP_MAX) * ROUND_TRIPS
 }
 
 /// Probes the links to the other voters, except for one, until a majority has passed. Otherwise returns those that have failed.

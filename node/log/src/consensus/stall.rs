@@ -1,7 +1,7 @@
 //! A leader must commit. Keepalives do not show that it does: they also pass a link that is thin, or that drops large packets.
 //!
 //! A leader is *stalled* if an entry has waited for a majority for two seconds, or if a follower's proposals have. It then compares its
-//! links with those of the other voters, by [probes](super::link_probe) of four times the bytes that it moves in a second:
+//! links with those of the other voters, by [probes](super::link_probe) that need four times its own speed:
 //!
 //! | its own probes | those between the other voters | what it does |
 //! | --- | --- | --- |
@@ -35,8 +35,8 @@ use tokio::time::Instant;
 /// See the top of this file. With the probes and an election, a leader is replaced within five seconds.
 pub(crate) const STALLED_AFTER: Duration = Duration::from_secs(2);
 const LOOK_EVERY: Duration = Duration::from_millis(250);
-/// The speed of the links is that of the last looks: of one second.
-const SPEED_LOOKS: usize = 4;
+/// The speed of the links is that of the last looks: of nearly [`STALLED_AFTER`].
+const SPEED_LOOKS: usize = 7;
 /// Other links must be so many times as fast.
 const BETTER_BY: u64 = 4;
 /// The pause between two examinations after which the leader has stayed, and between two probes of an unfit voter. Probes fill a link.
@@ -140,7 +140,8 @@ impl Stalls {
     /// The links of this leader that are too slow, if another voter has better ones.
     async fn examine(&self, bytes_per_second: u64, lane: Lane) -> Option<SlowLinks> {
         let Stalls { group, network, .. } = self;
-        let bytes = u32::try_from(bytes_per_second * BETTER_BY * link_probe::WITHIN.as_secs()).ok();
+        let milliseconds = link_probe::time_limit(group).as_millis() as u64;
+        let bytes = u32::try_from(bytes_per_second * BETTER_BY * milliseconds / 1000).ok();
         let probe_bytes = bytes.filter(|bytes| *bytes <= link_probe::BYTES_MAX)?.max(link_probe::BYTES_MIN);
 
         let voters = group.other_voters();
