@@ -38,6 +38,9 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// The hedge delay for an ejected node that is probed with this call: the call must not wait long for it.
 const PROBE_HEDGE_DELAY: Duration = Duration::from_millis(60);
 
+/// A command of this size is not hedged.
+const LONG_COMMAND_BYTES: usize = 128 << 10;
+
 /// The pause between two rounds over all api nodes.
 const BETWEEN_ROUNDS: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
@@ -310,9 +313,10 @@ impl Client {
         if self.is_bulk(changes) { never } else { usual }
     }
 
-    /// Whether the call sends a batch of a load, or a part of a large transaction.
+    /// Whether the call sends a batch of a load, a part of a large transaction, or another long command.
     fn is_bulk(&self, changes: Changes) -> bool {
-        self.is_loading && changes.any()
+        let is_long_command = matches!(changes, Changes::Same(_)) && self.text_bytes >= LONG_COMMAND_BYTES;
+        is_long_command || self.is_loading && changes.any()
     }
 
     /// Whether another attempt may start now; if not, when to check again.

@@ -81,12 +81,14 @@ impl Drill<'_> {
         let _links = Vec::from_iter((0..).zip(pairs.filter(|(from, to)| from != to)).map(limit));
 
         // Deletes of facts that do not exist have bytes in the log, and leave nothing for other clients to read.
-        let (datacenter, client) = chance.pick(&self.clients_beside_api());
+        // No node could keep a client from filling a link with its own requests.
+        let (datacenter, client) = chance.pick(&site.local_clients);
         site.fire(self.event, format!("from {datacenter}, over {link:?}"));
+        let any_client = chance.pick(&self.clients_outside(None)).1;
         let write = async |seed| {
+            let (version, id) = any_client.within(SMALL_WITHIN).new_id().await?;
             let mut facts = Builder::new();
             facts.delete(ballast(seed, link.bytes_per_second as usize), None)?;
-            let (version, id) = client.within(SMALL_WITHIN).new_id().await?;
             let transact = facts.build(version.epoch, id, version.index, Vec::new());
             // Its own copies may keep it from ever succeeding, which harms no other client.
             for _ in 0..ATTEMPTS {
@@ -248,13 +250,6 @@ impl Drill<'_> {
         let topology = self.site.topology();
         let is_wanted = |datacenter: &Name| Some(datacenter) != except && topology.datacenters.contains(datacenter);
         self.site.clients.iter().filter(|(datacenter, _)| is_wanted(datacenter)).cloned().collect()
-    }
-
-    /// The requests of the others cross a link, and no node can keep them from filling it.
-    fn clients_beside_api(&self) -> Vec<(Name, Client)> {
-        let api_nodes = self.site.machines_that(|machine| machine.has(Role::Api));
-        let has_api = |(datacenter, _): &(Name, Client)| api_nodes.iter().any(|node| node.datacenter == *datacenter);
-        self.clients_outside(None).into_iter().filter(has_api).collect()
     }
 
     fn worker(&self, (datacenter, client): &(Name, Client)) -> Worker<'_> {

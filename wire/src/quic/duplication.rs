@@ -3,8 +3,8 @@
 //! The sender of a lost packet notices it after a round trip at the earliest, so that its data needs two. If a copy follows after a
 //! few milliseconds, then both must be lost for that to happen. The receiver discards copies by their packet number.
 //!
-//! Copies have a fixed rate. Bulk data gains nothing from them, and on a slow link they would take most of its bandwidth. So while an
-//! address gets bulk data, only small packets are copied.
+//! Copies have a fixed rate. On a slow link, those of bulk data would take most of its bandwidth. So while an address gets bulk data, only
+//! small packets are copied, unless the link loses many packets although it has no queue.
 
 use crate::env::Env;
 use beam_env::transmit::{DelayedTransmit, Transmitter};
@@ -33,6 +33,11 @@ const BULK_BYTES: u64 = 24 << 10;
 const FULL_PACKET_BYTES: u64 = 1000;
 /// For how long full packets are not copied after that.
 const BULK_FOR: Duration = Duration::from_secs(5);
+/// Congestion control keeps the losses of a full link below this fraction, except in a few looks.
+const FAULTY_ONE_IN: u64 = 12;
+const FAULTY_LOOKS: u32 = 3;
+/// A round trip that has grown by this much shows a queue.
+const QUEUED: Duration = Duration::from_millis(30);
 /// The size of the IP and UDP headers.
 const HEADER_BYTES: usize = 28;
 
@@ -43,10 +48,22 @@ pub(super) struct DuplicatingSocket {
     lossy: Mutex<BTreeMap<SocketAddr, Lossy>>,
 }
 
+/// What a connection has sent between two looks.
+pub(super) struct Traffic {
+    pub bytes: u64,
+    pub packets: u64,
+    pub lost_packets: u64,
+    /// How much its round trip exceeds the shortest one.
+    pub delay: Duration,
+}
+
 /// An address to which packets were lost.
 struct Lossy {
     until: Instant,
     bulk_until: Instant,
+    /// Until then, its losses are taken for faults of the link, and not for congestion.
+    faulty_until: Instant,
+    faulty_looks: u32,
     /// What may be copied now, as of `at`.
     bytes: f64,
     at: Instant,
@@ -81,15 +98,23 @@ impl DuplicatingSocket {
         let now = self.env.now();
         let mut lossy = self.lossy();
         lossy.retain(|_, other| other.until > now);
-        let new = Lossy { until: now, bulk_until: now, bytes: BURST_BYTES, at: now };
+        let new =
+            Lossy { until: now, bulk_until: now, faulty_until: now, faulty_looks: 0, bytes: BURST_BYTES, at: now };
         lossy.entry(address).or_insert(new).until = now + LOSSY_FOR;
     }
 
-    /// A connection to this address has sent so much since the last look.
-    pub fn has_sent(&self, address: SocketAddr, bytes: u64, packets: u64) {
-        let is_bulk = bytes >= BULK_BYTES.max(packets * FULL_PACKET_BYTES);
-        if is_bulk && let Some(to) = self.lossy().get_mut(&address) {
-            to.bulk_until = self.env.now() + BULK_FOR;
+    /// A connection to this address has had this traffic since the last look.
+    pub fn has_sent(&self, address: SocketAddr, traffic: Traffic) {
+        let Traffic { bytes, packets, lost_packets, delay } = traffic;
+        let (until, mut lossy) = (self.env.now() + BULK_FOR, self.lossy());
+        let Some(to) = lossy.get_mut(&address).filter(|_| bytes >= BULK_BYTES.max(packets * FULL_PACKET_BYTES)) else {
+            return;
+        };
+        to.bulk_until = until;
+        let looks_faulty = delay < QUEUED && lost_packets * FAULTY_ONE_IN >= packets;
+        to.faulty_looks = if looks_faulty { to.faulty_looks + 1 } else { 0 };
+        if to.faulty_looks >= FAULTY_LOOKS {
+            to.faulty_until = until;
         }
     }
 
@@ -97,7 +122,8 @@ impl DuplicatingSocket {
         let mut lossy = self.lossy();
         let Some(to) = lossy.get_mut(&transmit.destination) else { return false };
         let now = self.env.now();
-        let is_bulk = now < to.bulk_until && transmit.contents.len() as u64 >= FULL_PACKET_BYTES;
+        let is_bulk =
+            (to.faulty_until..to.bulk_until).contains(&now) && transmit.contents.len() as u64 >= FULL_PACKET_BYTES;
         now < to.until && !is_bulk && to.take(now, transmit.contents.len() + HEADER_BYTES)
     }
 }

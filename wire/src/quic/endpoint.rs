@@ -2,7 +2,7 @@
 
 use super::Tls;
 use super::congestion::CongestionConfig;
-use super::duplication::{DuplicatingSocket, LOOK_EVERY};
+use super::duplication::{DuplicatingSocket, LOOK_EVERY, Traffic};
 use super::frame::reason;
 use crate::database::Grant;
 use crate::env::{Env, Watched};
@@ -217,15 +217,21 @@ impl Endpoint {
     /// Watches a connection for lost packets and for bulk data, as long as it is open.
     pub(super) async fn watch_losses(&self, connection: &quinn::Connection) {
         let (socket, address) = (&self.shared.socket.0, connection.remote_address());
-        let mut before = quinn::ConnectionStats::default();
+        let (mut before, mut shortest) = (quinn::ConnectionStats::default(), connection.rtt());
         loop {
             self.shared.env.sleep(LOOK_EVERY).await;
             let stats = connection.stats();
             if stats.path.lost_packets > before.path.lost_packets {
                 socket.has_lost(address, connection.rtt());
             }
-            let (sent, sent_before) = (stats.udp_tx, before.udp_tx);
-            socket.has_sent(address, sent.bytes - sent_before.bytes, sent.datagrams - sent_before.datagrams);
+            shortest = shortest.min(connection.rtt());
+            let traffic = Traffic {
+                bytes: stats.udp_tx.bytes - before.udp_tx.bytes,
+                packets: stats.udp_tx.datagrams - before.udp_tx.datagrams,
+                lost_packets: stats.path.lost_packets - before.path.lost_packets,
+                delay: connection.rtt() - shortest,
+            };
+            socket.has_sent(address, traffic);
             before = stats;
         }
     }

@@ -47,6 +47,8 @@ pub struct Site {
     machines: RefCell<Vec<Rc<Machine>>>,
     /// A writer in each datacenter.
     pub clients: Vec<(Name, Client)>,
+    /// For a greedy load, writers that use only the api nodes of their own datacenter.
+    pub local_clients: Vec<(Name, Client)>,
     /// A client that may only read, and only the database `default`.
     pub reader: Client,
     pub operator: Operator,
@@ -80,6 +82,12 @@ impl Site {
             order.sort_by_key(|datacenter| datacenter != home);
             clients.push((home.clone(), cluster.client(home, &order, ClientRole::Writer).await?));
         }
+        let mut local_clients = Vec::new();
+        let has_api = |home: &&Name| topology.nodes_in(home).any(|node| node.has_role(Role::Api));
+        for home in topology.datacenters.iter().filter(has_api).filter(|_| scenario.has(Kind::GreedyLoad)) {
+            local_clients
+                .push((home.clone(), cluster.client(home, std::slice::from_ref(home), ClientRole::Writer).await?));
+        }
         cluster.grant = None;
         let reader = cluster.client(&topology.datacenters[0], &topology.datacenters, ClientRole::Reader).await?;
         let operator = Operator::connect(&mut cluster).await?;
@@ -105,6 +113,7 @@ impl Site {
             network: Network::default(),
             machines: RefCell::default(),
             clients,
+            local_clients,
             reader,
             operator,
             backups,

@@ -62,9 +62,9 @@ fn a_load_over_shared_uplinks_with_long_queues_causes_no_election() {
     });
 }
 
-/// As released clients do: all batches at once, each of them hedged and repeated on other api nodes.
+/// As released clients do: all batches at once, each of them repeated on other api nodes.
 #[test]
-fn writers_that_hedge_and_retry_append_their_bytes_once() {
+fn impatient_writers_append_their_bytes_once() {
     run(3, async |site| {
         site.limit_links(mbit(20));
         let client = site.client("va").within(seconds(2));
