@@ -89,7 +89,7 @@ pub struct Client {
     pub(crate) calls_out: bool,
     /// Whether its writes are the batches of a load, which api nodes hold back on purpose.
     pub(crate) is_loading: bool,
-    /// Its commands are the pieces of a part that inserts nothing.
+    /// Whether this client sends a part without inserts, which api nodes admit also at a full disk.
     pub(crate) only_deletes: bool,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,

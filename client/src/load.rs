@@ -36,7 +36,7 @@ const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX - 128;
 
 /// The window of a load has the bytes that commit within this time. That is longer than the windows of the nodes, so it keeps them full.
 const HORIZON: Duration = Duration::from_secs(2);
-/// Its first size: four of the largest transactions.
+/// The first window of a load holds four of the largest transactions.
 const FIRST_WINDOW_BYTES: usize = 3 << 20;
 
 /// The default of [`LoadOptions::patience`].

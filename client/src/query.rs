@@ -178,7 +178,7 @@ impl Client {
     /// Succeeds if such a request would be served now.
     ///
     /// # Errors
-    /// Those that the request would get; [`ClientError::NodeTooOld`] if no api node supports the check.
+    /// The errors that the request would get; [`ClientError::NodeTooOld`] if no api node supports the check.
     #[doc(hidden)]
     pub async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
         self.ask_any(&request).await

@@ -102,6 +102,7 @@ impl Parts {
 /// Parts that are on their way would arrive after the release, and stay.
 impl Drop for Parts {
     fn drop(&mut self) {
+        // Without parts on their way, the lease ends here.
         let Some(lease) = self.lease.take().filter(|_| !self.sending.is_empty()) else { return };
         let (env, sending) = (self.client.env().clone(), std::mem::take(&mut self.sending));
         let finishing = async move {

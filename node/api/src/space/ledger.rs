@@ -3,7 +3,7 @@
 use beam_wire::LogIndex;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// Its sums only grow.
+/// The bytes of all inserts that were admitted, and of those whose append has ended. Both sums only grow.
 #[derive(Default)]
 pub(super) struct Ledger(Mutex<(u64, Position)>);
 

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 /// The window of a stream has the bytes that commit within this time. An entry may cross two slow links on its way, and both should
 /// stay busy. What is sent cannot be taken back, so the rest waits where its caller can still cancel it.
 const HORIZON: Duration = Duration::from_millis(1500);
-/// Its first size: three of the largest entries.
+/// The first window of a stream admits three of the largest entries.
 const FIRST_WINDOW_BYTES: usize = 2 << 20;
 
 /// The two kinds of entries. Each has its own streams, connections and queues, so that small entries pass large ones.
