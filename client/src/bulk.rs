@@ -204,7 +204,7 @@ impl BulkTransaction {
                 true => Command::Transact(transact),
                 false => Command::Bulk(Bulk { transact, clears: self.clears.clone(), parts }),
             };
-            let client = client.for_one_call();
+            let client = client.for_commit(self.parts.only_delete());
             // The commit may succeed even if this call is dropped.
             let could_commit = self.parts.set_may_commit(true);
             let appended = client.append(self.id, command.encode(), true).await;

@@ -89,7 +89,7 @@ pub struct Client {
     pub(crate) calls_out: bool,
     /// Whether its writes are the batches of a load, which api nodes hold back on purpose.
     pub(crate) is_loading: bool,
-    /// Whether this client sends a part without inserts, which api nodes admit also at a full disk.
+    /// Whether this client sends or commits parts without inserts, which api nodes admit also at a full disk.
     pub(crate) only_deletes: bool,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,
@@ -245,6 +245,11 @@ impl Client {
     /// A clone for the calls that send this part of a large transaction.
     pub(crate) fn for_part(&self, part: &Part) -> Client {
         Client { only_deletes: part.inserts.is_empty(), ..self.for_load() }
+    }
+
+    /// A clone for the calls that commit a large transaction.
+    pub(crate) fn for_commit(&self, only_deletes: bool) -> Client {
+        Client { only_deletes, ..self.for_one_call() }
     }
 
     /// A clone for the calls that send this command.

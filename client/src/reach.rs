@@ -155,8 +155,10 @@ impl Client {
         let mut connect_at: Option<Instant> = None;
         lock(pace).called();
         while env.now() < deadline {
-            if connect_at.take_if(|at| env.now() >= *at).is_some() {
-                nodes.front().into_iter().for_each(|next| self.begin_to_connect(next));
+            if connect_at.take_if(|at| env.now() >= *at).is_some()
+                && let Some(next) = nodes.front()
+            {
+                self.connect_now(next);
             }
             if env.now() >= wake && self.request().is_some_and(|request| request.exposure().must_wait()) {
                 wake = env.now() + WHILE_EXPOSED;
@@ -167,7 +169,7 @@ impl Client {
                     Some(address) => match self.may_start(started, running.is_empty()) {
                         Ok(()) => {
                             started += 1;
-                            let delay = self.hedge_delay(&address.node, changes) + text_delay(self.text_bytes);
+                            let delay = self.hedge_delay(&address, changes) + text_delay(self.text_bytes);
                             wake = env.now() + delay;
                             connect_at = Some(env.now() + delay / 2);
                             asked.push_back(address.node.clone());
@@ -298,19 +300,20 @@ impl Client {
     }
 
     /// How long to wait for a node before the request is also sent to another one.
-    fn hedge_delay(&self, node: &Name, changes: Changes) -> Duration {
+    fn hedge_delay(&self, address: &NodeAddress, changes: Changes) -> Duration {
         let never = self.deadline().saturating_duration_since(self.env().now());
         // A second copy would call the other servers again. The next node is asked only after a failure.
         if self.calls_out {
             return never;
         }
         let usual = lock(&self.inner().pace).hedge_delay(changes.any());
-        if lock(&self.inner().nodes).is_ejected(node) {
-            return usual.min(PROBE_HEDGE_DELAY);
-        }
+        let is_ejected = lock(&self.inner().nodes).is_ejected(&address.node);
         // A late answer means that a link or the views are slow, and a copy would add to their work. The connection to a lost node ends
         // within seconds.
-        if self.is_bulk(changes) { never } else { usual }
+        if self.is_bulk(changes) && (!is_ejected || self.connect_now(address)) {
+            return never;
+        }
+        if is_ejected { usual.min(PROBE_HEDGE_DELAY) } else { usual }
     }
 
     /// Whether the call sends a batch of a load, a part of a large transaction, or another long command.
@@ -385,9 +388,9 @@ impl Client {
         std::future::pending().await
     }
 
-    /// The handshake goes on in the background. If it fails, the attempt that needs the connection reports that.
-    fn begin_to_connect(&self, address: &NodeAddress) {
-        let _pending = self.inner().peers.peer(&address.target(), Lane::Calls).now_or_never();
+    /// True if a connection is open. Otherwise the handshake goes on in the background, and the attempt that needs it reports its failure.
+    fn connect_now(&self, address: &NodeAddress) -> bool {
+        matches!(self.inner().peers.peer(&address.target(), Lane::Calls).now_or_never(), Some(Ok(_)))
     }
 
     pub(crate) async fn dial(&self, address: &NodeAddress, deadline: Instant) -> Result<Peer, CallError> {

@@ -246,7 +246,7 @@ limit_memory() { # BYTES
 }
 
 drill_little_memory() {
-    local key queries=()
+    local key requests=()
     limit_memory $((1 << 30))
     # Files in memory would count toward the limit.
     on_disk=$(mktemp -d -p /var/tmp)
@@ -255,15 +255,20 @@ drill_little_memory() {
     start_server
     facts text 150000 66 >texts.nt
     "$BEAM" load texts.nt >/dev/null
+    facts upload 40000 500 >upload.nt
     key=$(printf ', ?o%.0s' {1..30})
     for _ in {1..8}; do
         "$BEAM" query --timeout 120 "SELECT (COUNT(*) AS ?n) { SELECT ?key { ?s ?p ?o } GROUP BY (CONCAT(''$key) AS ?key) }" &>>answers &
-        queries+=($!)
+        requests+=($!)
+        curl -s -o /dev/null -w '%{http_code}\n' -H 'Content-Type: application/n-triples' --data-binary @upload.nt \
+            'http://127.0.0.1:7080/store?graph=urn:uploads' >>uploads &
+        requests+=($!)
     done
-    wait "${queries[@]}" || true
+    wait "${requests[@]}" || true
 
     kill -0 "${pids[serve]}" || fail "the kernel has ended the node"
-    echo "   $(grep -c 150000 answers || true) of 8 large queries are answered, with at most $(awk '/VmHWM/ { print int($2 / 1024) }' "/proc/${pids[serve]}/status") MiB"
+    echo "   $(grep -c 150000 answers || true) of 8 large queries and $(grep -c ^20 uploads || true) of 8 uploads are answered"
+    echo "   the node has taken at most $(awk '/VmHWM/ { print int($2 / 1024) }' "/proc/${pids[serve]}/status") MiB"
     prints 150000 "$BEAM" query 'SELECT (COUNT(*) AS ?n) { ?s ?p ?o }'
     stop_all
     rmdir "$memory_group"

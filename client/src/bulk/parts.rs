@@ -26,6 +26,7 @@ pub(super) struct Parts {
     pub builder: PartBuilder,
     sending: FuturesOrdered<BoxFuture<'static, Result<Vec<LogIndex>, ClientError>>>,
     sent: Vec<Vec<LogIndex>>,
+    has_sent_inserts: bool,
     /// Set from the first part on.
     lease: Option<Arc<Lease>>,
 }
@@ -43,14 +44,20 @@ struct Lease {
 impl Parts {
     pub fn new(client: &Client, id: TransactionId) -> Parts {
         let (client, builder, sending) = (client.clone(), PartBuilder::new(), FuturesOrdered::new());
-        Parts { client, id, builder, sending, sent: Vec::new(), lease: None }
+        Parts { client, id, builder, sending, sent: Vec::new(), has_sent_inserts: false, lease: None }
     }
 
     /// The same facts for another commit. No part may be on its way.
     pub fn fork(&self) -> Parts {
         let mut parts = Parts::new(&self.client, self.id);
         (parts.builder, parts.sent, parts.lease) = (self.builder.clone(), self.sent.clone(), self.lease.clone());
+        parts.has_sent_inserts = self.has_sent_inserts;
         parts
+    }
+
+    /// Whether parts were sent, and none of them inserts.
+    pub fn only_delete(&self) -> bool {
+        !self.sent.is_empty() && !self.has_sent_inserts
     }
 
     /// Says whether a commit that names the parts may succeed, so that they must stay. Returns what held before.
@@ -65,6 +72,7 @@ impl Parts {
 
     pub async fn send(&mut self) -> Result<(), ClientError> {
         let part = std::mem::take(&mut self.builder).build(self.id);
+        self.has_sent_inserts |= !part.inserts.is_empty();
         let lease = self.lease.get_or_insert_with(|| Lease::begin(&self.client, self.id));
         self.sending.push_back(Box::pin(append(
             self.client.for_part(&part),
@@ -102,8 +110,10 @@ impl Parts {
 /// Parts that are on their way would arrive after the release, and stay.
 impl Drop for Parts {
     fn drop(&mut self) {
-        // Without parts on their way, the lease ends here.
-        let Some(lease) = self.lease.take().filter(|_| !self.sending.is_empty()) else { return };
+        if self.sending.is_empty() {
+            return;
+        }
+        let lease = self.lease.take();
         let (env, sending) = (self.client.env().clone(), std::mem::take(&mut self.sending));
         let finishing = async move {
             let _timed_out = env.timeout(RELEASE_WITHIN, sending.count()).await;

@@ -36,11 +36,12 @@ pub(crate) async fn transact(
         writes.env.tasks().serve("api.leak", std::future::pending()).detach();
     }
     let wait = AwaitVerdict::always_if(request.wait);
+    let of_pieces = if request.options.only_deletes { Growth::None } else { Growth::Inserts };
     let checked = match check(&request.command) {
         Err(error) if error.code == Code::Invalid => {
             let mut bulk = Bulk::with_repeated_entries(&request.command).ok_or(error)?;
             let Transact { epoch, id, .. } = bulk.transact;
-            Box::pin(writes.name_entries_once(epoch, id, &mut bulk.parts, deadline)).await?;
+            Box::pin(writes.name_entries_once(epoch, id, &mut bulk.parts, of_pieces, deadline)).await?;
             check(&Command::Bulk(bulk).encode())
         }
         checked => checked,
@@ -57,7 +58,7 @@ pub(crate) async fn transact(
             Ok(TransactReply { version: writes.release(release, recent.epoch).await?, verdict: None })
         }
         Checked::Part(id, settings, growth) => {
-            let growth = growth.unwrap_or(if request.options.only_deletes { Growth::None } else { Growth::Inserts });
+            let growth = growth.unwrap_or(of_pieces);
             writes.authorize(settings, sender).await?;
             let recent = writes.versions.recent(deadline).await?;
             check_id(writes, id, recent)?;

@@ -12,6 +12,7 @@ pub(crate) mod backlog;
 mod forward;
 mod propose;
 pub(crate) mod queue;
+mod stragglers;
 
 use super::backups::KnownBackups;
 use super::error::{LogCallError, stopped};

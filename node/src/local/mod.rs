@@ -52,6 +52,8 @@ pub struct Local {
     live: LiveTopology,
     /// The nodes of this process, whether they run or not.
     own: Vec<Name>,
+    /// A gateway runs in this process, and needs a part of its memory.
+    has_gateway: bool,
     directory: PathBuf,
     wan: Wan,
     resolver: Arc<dyn Dns>,
@@ -96,7 +98,7 @@ impl Local {
         local.run(&env).await
     }
 
-    /// Starts one node. The others of the topology, if there are any, run elsewhere.
+    /// Starts one node beside a gateway. The others of the topology, if there are any, run elsewhere.
     pub async fn start_one(
         topology: Topology,
         directory: &Path,
@@ -107,7 +109,8 @@ impl Local {
         let resolver = config::resolver(&topology)?;
         let wan = Wan::new(Lab::None, &topology)?;
         let env = Env::real(resolver.clone());
-        Local { own: vec![node], resolver, backup, audit, ..Local::new(topology, directory, wan) }.run(&env).await
+        let local = Local::new(topology, directory, wan);
+        Local { own: vec![node], has_gateway: true, resolver, backup, audit, ..local }.run(&env).await
     }
 
     fn new(topology: Topology, directory: &Path, wan: Wan) -> Local {
@@ -116,6 +119,7 @@ impl Local {
             backup: None,
             audit: None,
             own: topology.nodes.iter().map(|node| node.name.clone()).collect(),
+            has_gateway: false,
             resolver: Arc::new(LocalDns::without_server(&live)),
             live,
             topology: Arc::new(topology),
@@ -200,8 +204,7 @@ impl Local {
         let directory = node_directory(&self.directory, name);
         let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
         let options = NodeOptions { backup: self.backup.clone(), audit: self.audit.clone(), ..options };
-        // A process with one node is that of `beam serve`.
-        let options = if self.own.len() == 1 { options.beside_gateway() } else { options };
+        let options = if self.has_gateway { options.beside_gateway() } else { options };
         let starting = Node::start_following(env, options, self.live.clone());
         let node = starting.await.with_context(|| format!("cannot start node {name}"))?;
         if self.own.len() == 1 {

@@ -245,7 +245,8 @@ options! {
         1 ignorable user: Option<Name>,
         /// That user may change shapes, if the client may.
         2 ignorable is_user_admin: bool,
-        /// The command is a piece of a part that inserts nothing, so it needs no room. The commit checks that.
+        /// The command is a piece of a part that inserts nothing, or commits only such parts, so it needs no room. The commit
+        /// checks that.
         3 ignorable only_deletes: bool,
     }
 }

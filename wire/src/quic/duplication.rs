@@ -70,6 +70,30 @@ struct Lossy {
 }
 
 impl Lossy {
+    fn new(now: Instant) -> Lossy {
+        Lossy { until: now, bulk_until: now, faulty_until: now, faulty_looks: 0, bytes: BURST_BYTES, at: now }
+    }
+
+    fn has_sent(&mut self, now: Instant, traffic: Traffic) {
+        let Traffic { bytes, packets, lost_packets, delay } = traffic;
+        if bytes < BULK_BYTES.max(packets * FULL_PACKET_BYTES) {
+            return;
+        }
+        self.bulk_until = now + BULK_FOR;
+
+        let looks_faulty = delay < QUEUED && lost_packets * FAULTY_ONE_IN >= packets;
+        self.faulty_looks = if looks_faulty { self.faulty_looks + 1 } else { 0 };
+        if self.faulty_looks >= FAULTY_LOOKS {
+            self.faulty_until = self.bulk_until;
+        }
+    }
+
+    /// Whether a packet of this size is copied.
+    fn copies(&mut self, now: Instant, bytes: usize) -> bool {
+        let is_bulk = (self.faulty_until..self.bulk_until).contains(&now) && bytes as u64 >= FULL_PACKET_BYTES;
+        now < self.until && !is_bulk && self.take(now, bytes + HEADER_BYTES)
+    }
+
     fn take(&mut self, now: Instant, bytes: usize) -> bool {
         let earned = now.duration_since(self.at).as_secs_f64() * BYTES_PER_SECOND;
         (self.bytes, self.at) = ((self.bytes + earned).min(BURST_BYTES), now);
@@ -98,33 +122,19 @@ impl DuplicatingSocket {
         let now = self.env.now();
         let mut lossy = self.lossy();
         lossy.retain(|_, other| other.until > now);
-        let new =
-            Lossy { until: now, bulk_until: now, faulty_until: now, faulty_looks: 0, bytes: BURST_BYTES, at: now };
-        lossy.entry(address).or_insert(new).until = now + LOSSY_FOR;
+        lossy.entry(address).or_insert(Lossy::new(now)).until = now + LOSSY_FOR;
     }
 
     /// A connection to this address has had this traffic since the last look.
     pub fn has_sent(&self, address: SocketAddr, traffic: Traffic) {
-        let Traffic { bytes, packets, lost_packets, delay } = traffic;
-        let (until, mut lossy) = (self.env.now() + BULK_FOR, self.lossy());
-        let Some(to) = lossy.get_mut(&address).filter(|_| bytes >= BULK_BYTES.max(packets * FULL_PACKET_BYTES)) else {
-            return;
-        };
-        to.bulk_until = until;
-        let looks_faulty = delay < QUEUED && lost_packets * FAULTY_ONE_IN >= packets;
-        to.faulty_looks = if looks_faulty { to.faulty_looks + 1 } else { 0 };
-        if to.faulty_looks >= FAULTY_LOOKS {
-            to.faulty_until = until;
+        if let Some(to) = self.lossy().get_mut(&address) {
+            to.has_sent(self.env.now(), traffic);
         }
     }
 
     fn is_copied(&self, transmit: &Transmit) -> bool {
         let mut lossy = self.lossy();
-        let Some(to) = lossy.get_mut(&transmit.destination) else { return false };
-        let now = self.env.now();
-        let is_bulk =
-            (to.faulty_until..to.bulk_until).contains(&now) && transmit.contents.len() as u64 >= FULL_PACKET_BYTES;
-        now < to.until && !is_bulk && to.take(now, transmit.contents.len() + HEADER_BYTES)
+        lossy.get_mut(&transmit.destination).is_some_and(|to| to.copies(self.env.now(), transmit.contents.len()))
     }
 }
 
@@ -153,5 +163,31 @@ impl Transmitter for DuplicatingSocket {
             self.env.tasks().serve("quic.copy", copy).detach();
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether a small and a full packet are copied after some looks, in each of which 100 full packets were sent.
+    fn are_copied(looks: u32, lost_packets: u64, delay_ms: u64) -> [bool; 2] {
+        #[allow(clippy::disallowed_methods, reason = "the test needs any instant")]
+        let now = Instant::now();
+        let mut to = Lossy { until: now + LOSSY_FOR, ..Lossy::new(now) };
+        for _ in 0..looks {
+            let delay = Duration::from_millis(delay_ms);
+            to.has_sent(now, Traffic { bytes: 120_000, packets: 100, lost_packets, delay });
+        }
+        [100, 1200].map(|bytes| to.copies(now, bytes))
+    }
+
+    #[test]
+    fn bulk_data_is_copied_only_on_a_link_that_keeps_losing_it_without_a_queue() {
+        assert_eq!(are_copied(0, 0, 0), [true, true], "there is no bulk data");
+        assert_eq!(are_copied(3, 20, 0), [true, true]);
+        assert_eq!(are_copied(2, 20, 0), [true, false], "a full link may lose as many for a moment");
+        assert_eq!(are_copied(3, 2, 0), [true, false]);
+        assert_eq!(are_copied(3, 20, 50), [true, false]);
     }
 }

@@ -23,7 +23,10 @@ impl Report {
     pub fn new(reply: NodeSpaceReply, asked: Position, before: Option<&Report>) -> Report {
         // A view that lacks the newest insert counts only with the bytes of its previous report.
         let is_behind = reply.instances.iter().any(|view| view.applied < asked.newest);
-        let in_views_bytes = before.filter(|_| is_behind).map_or(asked.appended_bytes, |before| before.in_views_bytes);
+        let in_views_bytes = match before {
+            Some(before) if is_behind => before.in_views_bytes,
+            _ => asked.appended_bytes,
+        };
         Report { reply, in_log_bytes: asked.appended_bytes, in_views_bytes }
     }
 }

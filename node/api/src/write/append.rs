@@ -114,10 +114,7 @@ impl Writes {
 
         let until = reason_by(self.env.now(), deadline);
         let is_large = self.env.sizes().is_reached(Size::BulkEntryBytes, bytes);
-        let admitted = match growth {
-            Growth::Inserts => Some(self.admit(&body, is_large, until).await?),
-            Growth::None => None,
-        };
+        let admitted = self.admit(&body, growth, is_large, until).await?;
         let now = self.env.now();
         let receipt = match is_large {
             true => Box::pin(self.shared.bulk_appender.append_in_turn(body, APPEND_TIMEOUT, until)).await?,
@@ -159,15 +156,20 @@ impl Writes {
         Ok((version, Some(verdict)))
     }
 
-    /// Admits an entry that inserts facts.
+    /// Admits an entry. One that inserts no facts needs no room.
     pub(super) async fn admit(
         &self,
         body: &Bytes,
+        growth: Growth,
         is_large: bool,
         deadline: Instant,
-    ) -> Result<[Admitted; 2], CallError> {
+    ) -> Result<Option<[Admitted; 2]>, CallError> {
+        if growth == Growth::None {
+            return Ok(None);
+        }
         let bytes = Command::bytes_of(body) as u64;
-        Ok([self.quota.admit(bytes, is_large, deadline).await?, self.shared.space.admit(bytes, deadline).await?])
+        let in_quota = self.quota.admit(bytes, is_large, deadline).await?;
+        Ok(Some([in_quota, self.shared.space.admit(bytes, deadline).await?]))
     }
 
     /// Fails with `NoDatabase` if an entry was refused, and its database is dropped. No verdict has a reason of its own for that.

@@ -146,7 +146,8 @@ impl<'a> Parts<'a> {
             self.received().await?;
         }
         let mut parts = std::mem::take(&mut self.collected.parts);
-        Box::pin(self.writes.name_entries_once(self.read.epoch, self.id, &mut parts, self.deadline)).await?;
+        let growth = if self.collected.inserts > 0 { Growth::Inserts } else { Growth::None };
+        Box::pin(self.writes.name_entries_once(self.read.epoch, self.id, &mut parts, growth, self.deadline)).await?;
         Ok(parts)
     }
 
@@ -257,12 +258,14 @@ impl Writes {
     }
 
     /// The log gives equal bulk entries one index, and a commit may name each entry only once. So a part that is named again is left out,
-    /// and a piece that belongs to several places is appended for each of them.
+    /// and a piece that belongs to several places is appended for each of them. That happens on the lane of small entries, where each copy
+    /// gets an index, and one at a time, which no window would forbid.
     pub(crate) async fn name_entries_once(
         &self,
         epoch: Epoch,
         id: TransactionId,
         parts: &mut Vec<Vec<LogIndex>>,
+        growth: Growth,
         deadline: Instant,
     ) -> Result<(), CallError> {
         let (mut seen_parts, mut seen_entries) = (HashSet::new(), HashSet::new());
@@ -274,7 +277,7 @@ impl Writes {
             let named_twice =
                 || CallError::never(Code::Invalid, format!("malformed command: entry {index} is named twice"));
             let body = self.body_at(epoch, *index).await?.filter(is_own_piece).ok_or_else(named_twice)?;
-            let _admitted = self.admit(&body, true, deadline).await?;
+            let _admitted = self.admit(&body, growth, true, deadline).await?;
             *index = self.shared.appender.append(body, deadline).await?.index;
         }
         Ok(())

@@ -6,6 +6,7 @@
 //! A caller whose append takes long sends it again, perhaps through another node. The leader remembers its recent bulk entries by a
 //! hash, and answers such a retry with the index of the first copy. So a retry never adds to the backlog that it waits for.
 
+use super::stragglers::Stragglers;
 use crate::types::Vote;
 use beam_remote::log::pipeline::Class;
 use beam_wire::command::{Fence, Stamp};
@@ -22,6 +23,8 @@ const FIRST_WINDOW_BYTES: usize = 256 << 10;
 /// Small entries may exceed the window by this factor, and by two of the largest entries. Only a flood of them has to wait.
 const SMALL_FACTOR: usize = 4;
 const SMALL_EXTRA_BYTES: usize = 2 << 20;
+/// With a larger window, the links are fast, and have room for a follower to catch up.
+const THIN_WINDOW_BYTES: usize = 2 << 20;
 /// A copy is remembered for several time limits of a client's call.
 const REMEMBERED_FOR: Duration = Duration::from_secs(120);
 /// The most copies that are remembered, in 1 MB. If more commit in that time, the links are fast, and a second copy costs little.
@@ -56,6 +59,7 @@ struct State {
     generation: Generation,
     window: Window,
     bytes: usize,
+    stragglers: Stragglers,
     copies: BTreeMap<Key, Copy>,
     /// The committed copies, oldest first.
     committed: VecDeque<(Instant, Key)>,
@@ -76,6 +80,7 @@ impl Backlog {
             generation: Generation::default(),
             window: Window::new(FIRST_WINDOW_BYTES),
             bytes: 0,
+            stragglers: Stragglers::default(),
             copies: BTreeMap::new(),
             committed: VecDeque::new(),
         };
@@ -114,6 +119,15 @@ impl Backlog {
         })
     }
 
+    /// Whether bulk entries [pause](super::stragglers) for one of the followers, which have the entries up to these indexes.
+    pub(super) fn pauses(&self, matched: &[u64], usual_lag: Duration) -> bool {
+        let now = self.env.now() - self.began;
+        self.state.update_silently(|state| {
+            let is_thin = state.window.bytes(now) <= THIN_WINDOW_BYTES;
+            state.stragglers.pause(if is_thin { matched } else { &[] }, usual_lag, now)
+        })
+    }
+
     /// Adds a batch that is proposed now.
     pub(super) fn add(&self, bytes: usize) -> Proposed {
         self.state.update_silently(|state| {
@@ -149,6 +163,10 @@ impl Backlog {
     /// The first copy of an entry is committed at an index, or was refused.
     pub(super) fn settle(&self, key: Key, index: Option<LogIndex>) {
         self.state.update(|state| {
+            if let Some(index) = index {
+                state.stragglers.committed(index.0, self.env.now() - self.began);
+            }
+
             let was_claimed = state.copies.remove(&key).is_some();
             let newest_mark = state.generation.newest_mark;
             if let Some(index) = index.filter(|index| was_claimed && index.0 > newest_mark) {
@@ -169,6 +187,7 @@ impl State {
         if generation.vote != self.generation.vote {
             self.window = Window::new(FIRST_WINDOW_BYTES);
             self.bytes = 0;
+            self.stragglers = Stragglers::default();
         }
         self.generation = generation;
         self.copies.clear();

@@ -28,7 +28,7 @@ impl Appends {
         let generation = Generation { vote: readiness.store.vote(), newest_mark: readiness.store.newest_mark() };
         let version = backlog.version();
         let room_bytes = backlog.room(self.class, generation);
-        if room_bytes == 0 {
+        if room_bytes == 0 || self.class == Class::Bulk && backlog.pauses(&group.matched(), self.horizon()) {
             let _timed_out = group.env.timeout(LOOK_EVERY, backlog.changed_since(version)).await;
             return Ok(());
         }

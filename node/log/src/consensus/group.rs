@@ -93,6 +93,13 @@ impl Group {
         voters.filter_map(|id| Some((id, membership.get_node(&id)?.clone()))).collect()
     }
 
+    /// The newest entry that each follower of this leader is known to have.
+    pub fn matched(&self) -> Vec<u64> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.replication.iter().flatten().filter_map(|(_, matched)| Some(matched.as_ref()?.index)).collect()
+    }
+
     /// The Raft ids of the members in witness datacenters.
     pub fn witnesses(&self) -> BTreeSet<u64> {
         let witnesses = self.options.layout().witnesses;

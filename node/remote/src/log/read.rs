@@ -290,8 +290,12 @@ impl RemoteLog {
         opened: &mut Option<Open>,
     ) -> Result<Followed, CallError> {
         if opened.is_none() {
-            let mut home = self.healthy();
-            home.retain(|node| node.datacenter == self.datacenter);
+            let is_home = |node: &NodeAddress| node.datacenter == self.datacenter;
+            let mut home = Vec::from_iter(self.healthy().into_iter().filter(is_home));
+            // On a full link, late answers keep a sound node ejected, and a stream from elsewhere keeps the link full.
+            if home.is_empty() {
+                home.extend(self.nodes().into_iter().filter(is_home));
+            }
             let node = home.get(rank % home.len().max(1)).cloned().ok_or_else(no_log_node)?;
             *opened = Some(self.open(node, request).await?);
         }
@@ -308,8 +312,15 @@ impl RemoteLog {
             let frame = frame.ok_or_else(|| ended(node))?;
             let (first, _) = *reported.get_or_insert((frame.entries.committed, self.env.now()));
             // Until then, its frames repeat what the other stream has delivered.
-            if has_kept_up(first, frame.entries.committed, request.read.from) {
+            if !has_kept_up(first, frame.entries.committed, request.read.from) {
+                continue;
+            }
+            // A node that is cut off from the majority also has all entries of an idle log.
+            if frame.entries.committed > first || self.healthy().iter().any(|healthy| healthy.node == node.node) {
                 return Ok(frame);
+            }
+            if first.next() >= request.read.from {
+                return Err(not_responding(node));
             }
         }
     }

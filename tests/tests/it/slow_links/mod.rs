@@ -1,5 +1,6 @@
 //! Links that are thin, or that drop large packets.
 
+mod followers;
 mod leaders;
 mod writers;
 
@@ -7,7 +8,7 @@ use anyhow::{Context, Result};
 use beam_client::{Builder, Client, Position, Term};
 use beam_remote::log::RemoteLog;
 use beam_testbed::name;
-use beam_tests::{SimCluster, ms, seconds};
+use beam_tests::{SimCluster, ms, seconds, with_large_stack};
 use beam_wire::env::sim::{Bottleneck, SimWorld};
 use beam_wire::env::{Env, Sizes};
 use beam_wire::message::log::Entry;
@@ -141,6 +142,10 @@ impl Site {
             failed = futures::future::try_join_all(datacenters.iter().map(call)) => Err(failed.expect_err("the calls go on")),
         }
     }
+}
+
+fn run<F: Future<Output = Result<()>>>(seed: u64, story: impl FnOnce(Site) -> F + Send + 'static) {
+    with_large_stack(move || SimWorld::run(seed, async |world| story(Site::start(world).await?).await));
 }
 
 fn others(datacenter: &str) -> impl Iterator<Item = &'static str> {

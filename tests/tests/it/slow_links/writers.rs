@@ -1,11 +1,11 @@
 //! Bulk writers follow the link: their bytes are in the log once, and small calls pass them.
 
-use super::{BATCH_BYTES, DATACENTERS, Site, facts, large_batch, load, mbit};
+use super::{BATCH_BYTES, DATACENTERS, Site, facts, large_batch, load, mbit, run};
 use anyhow::{Result, ensure};
 use beam_client::Position;
-use beam_tests::{ms, seconds, with_large_stack};
+use beam_tests::{ms, seconds};
 use beam_wire::Term;
-use beam_wire::env::sim::{Bottleneck, SimWorld};
+use beam_wire::env::sim::Bottleneck;
 use futures::future::try_join_all;
 use std::time::Duration;
 
@@ -33,10 +33,6 @@ async fn measure(site: &Site, work: impl Future<Output = Result<()>>) -> Result<
     ensure!((0.99..1.1).contains(&in_log), "the bytes are {in_log:.2} times in the log: {cost:?}");
     ensure!(site.leader().await? == leader, "the leader has changed: {cost:?}");
     Ok(cost)
-}
-
-fn run<F: Future<Output = Result<()>>>(seed: u64, story: impl FnOnce(Site) -> F + Send + 'static) {
-    with_large_stack(move || SimWorld::run(seed, async |world| story(Site::start(world).await?).await));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, Position, Term};
 use beam_testbed::eventually;
 use beam_tests::{noise, seconds};
+use beam_wire::Role;
 use beam_wire::message::vitals::ApiReady;
 use beam_wire::settings::SETTINGS_GRAPH;
 
@@ -126,6 +127,28 @@ fn a_quota_limits_only_its_database_and_only_inserts() {
     });
 }
 
+#[test]
+fn a_log_that_is_short_of_room_is_truncated_on_a_quiet_cluster() {
+    run(9, async |site| {
+        let mut bulk = site.admin.bulk().await?;
+        for number in 0..DISK_BYTES / TEXT_BYTES as u64 {
+            bulk.insert(fact(number), graph()).await?;
+        }
+        bulk.commit().await?;
+        site.env.sleep(seconds(120)).await;
+
+        let log_nodes = site.cluster.topology.nodes_with(Role::Log);
+        let disks = Vec::from_iter(log_nodes.filter_map(|node| site.cluster.disk(&node.name)));
+        let used_bytes = || disks.iter().map(|disk| disk.used()).max().unwrap_or_default();
+        let before = used_bytes();
+        disks.iter().for_each(|disk| disk.set_size(Some(before / 5 * 6)));
+
+        let returns = eventually("the log gives room back").within(seconds(15));
+        returns.sees(async || Ok(used_bytes()), |used_bytes| used_bytes + DISK_BYTES / 4 < before).await?;
+        site.ensure_readable().await
+    });
+}
+
 /// Another program has filled the disks, so the views apply nothing.
 #[test]
 fn the_checks_fail_while_no_view_reaches_the_latest_version() {
@@ -153,10 +176,11 @@ fn the_checks_fail_while_no_view_reaches_the_latest_version() {
 fn a_full_quota_passes_long_deletes_and_repeated_writes_but_no_mass_of_settings() {
     run(8, async |site| {
         let iri = |text: &str| Term::Iri(text.into());
-        let long_fact = [iri("urn:a"), iri("urn:text"), Term::string(noise(1, 2_000_000))];
         let (mut long_insert, mut long_delete) = (Builder::new(), Builder::new());
-        long_insert.insert(long_fact.clone(), None)?;
-        long_delete.delete(long_fact, None)?;
+        // The texts differ only at their ends, so their other pieces are equal.
+        let long_fact = |end| [iri("urn:a"), iri("urn:text"), Term::string(noise(1, 3_000_000) + end)];
+        long_insert.insert(long_fact("a"), None)?;
+        long_delete.delete(long_fact("a"), None)?;
         site.admin.write(long_insert.clone()).await?;
         let (at, id) = site.admin.new_id().await?;
         let mut small = Builder::new();
@@ -172,6 +196,10 @@ fn a_full_quota_passes_long_deletes_and_repeated_writes_but_no_mass_of_settings(
         settings.insert(fact(1), Some(iri(SETTINGS_GRAPH)))?;
         refusal(site.admin.write(settings).await)?;
 
+        let mut bulk = site.admin.bulk().await?;
+        bulk.delete(long_fact("b"), None).await?;
+        bulk.delete(long_fact("c"), None).await?;
+        bulk.commit().await?;
         site.admin.write(long_delete).await?;
         refusal(site.admin.write(long_insert).await).map(drop)
     });

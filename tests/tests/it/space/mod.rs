@@ -30,6 +30,7 @@ fn run_with_memory(seed: u64, memory_mib: Option<u32>, story: impl AsyncFnOnce(S
         SimWorld::run(seed, async |world| {
             let mut cluster = SimCluster::start(world.with_sizes(Sizes::default()), 0.0, |topology| {
                 topology.verdicts.slots_log2 = 12;
+                topology.log.segment_mib = Some(1);
                 topology.query.memory_mib = memory_mib;
                 topology.nodes.retain(|node| node.has_role(Role::Log) || node.datacenter == name("va"));
             })
