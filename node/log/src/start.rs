@@ -124,7 +124,14 @@ pub(super) async fn start(
         None => LogError::Raft(e.to_string()),
     })?;
     let queue = Arc::new(Queue::new(env.random_u64(), options.queue_bytes_max));
-    let group = Group { env: env.clone(), options: Arc::new(options), raft, clock, committed: store.watch_committed() };
+    let group = Group {
+        env: env.clone(),
+        options: Arc::new(options),
+        raft,
+        clock,
+        usual_heartbeat: Arc::default(),
+        committed: store.watch_committed(),
+    };
     let (removed, superseded) = (Arc::new(Removed::new()), Arc::new(Superseded::new()));
     let (leadership, transfers) =
         (Arc::new(Leadership::new(env.clone(), group.timers().election_max)), Arc::new(Transfers::new(group.clone())));

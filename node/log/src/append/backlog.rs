@@ -59,6 +59,8 @@ struct State {
     generation: Generation,
     window: Window,
     bytes: usize,
+    /// How many of its batches have bulk entries.
+    bulk_batches: usize,
     stragglers: Stragglers,
     copies: BTreeMap<Key, Copy>,
     /// The committed copies, oldest first.
@@ -68,9 +70,11 @@ struct State {
 /// A batch in the backlog.
 pub(super) struct Proposed {
     vote: Option<Vote>,
+    class: Class,
     bytes: usize,
-    /// The backlog up to and including it.
-    ahead_bytes: usize,
+    /// The backlog up to and including it. None for small entries behind a bulk entry: most of that may have passed the link already,
+    /// so their time would show a faster one.
+    ahead_bytes: Option<usize>,
     at: Instant,
 }
 
@@ -80,6 +84,7 @@ impl Backlog {
             generation: Generation::default(),
             window: Window::new(FIRST_WINDOW_BYTES),
             bytes: 0,
+            bulk_batches: 0,
             stragglers: Stragglers::default(),
             copies: BTreeMap::new(),
             committed: VecDeque::new(),
@@ -129,10 +134,12 @@ impl Backlog {
     }
 
     /// Adds a batch that is proposed now.
-    pub(super) fn add(&self, bytes: usize) -> Proposed {
+    pub(super) fn add(&self, class: Class, bytes: usize) -> Proposed {
         self.state.update_silently(|state| {
             state.bytes += bytes;
-            Proposed { vote: state.generation.vote, bytes, ahead_bytes: state.bytes, at: self.env.now() }
+            state.bulk_batches += usize::from(class == Class::Bulk);
+            let ahead_bytes = (class == Class::Bulk || state.bulk_batches == 0).then_some(state.bytes);
+            Proposed { vote: state.generation.vote, class, bytes, ahead_bytes, at: self.env.now() }
         })
     }
 
@@ -144,8 +151,9 @@ impl Backlog {
                 return;
             }
             state.bytes -= batch.bytes;
-            if let Some(horizon) = horizon {
-                state.window.answered(batch.ahead_bytes, now - batch.at, horizon, now - self.began);
+            state.bulk_batches -= usize::from(batch.class == Class::Bulk);
+            if let Some((ahead_bytes, horizon)) = batch.ahead_bytes.zip(horizon) {
+                state.window.answered(ahead_bytes, now - batch.at, horizon, now - self.began);
             }
         });
     }
@@ -186,7 +194,7 @@ impl State {
     fn begin(&mut self, generation: Generation) {
         if generation.vote != self.generation.vote {
             self.window = Window::new(FIRST_WINDOW_BYTES);
-            self.bytes = 0;
+            (self.bytes, self.bulk_batches) = (0, 0);
             self.stragglers = Stragglers::default();
         }
         self.generation = generation;

@@ -40,7 +40,7 @@ impl Appends {
         }
         let time = readiness.store.advance_time(self.clocks.now(&group.env));
         let commands: Vec<LogCommand> = batch.iter().map(|(queued, _)| command(&queued.proposal, time)).collect();
-        let proposed = backlog.add(batch.iter().map(|(queued, _)| queued.bytes()).sum());
+        let proposed = backlog.add(self.class, batch.iter().map(|(queued, _)| queued.bytes()).sum());
         let mut answers = group.raft.client_write_many(commands).await.map_err(stopped)?;
 
         let appends = self.clone();
@@ -98,8 +98,11 @@ impl Appends {
     }
 
     /// How long a commit may take before the backlog shrinks. A heartbeat covers a round trip, and an entry may wait for two writes.
+    /// The heartbeat in force grows with queues, which the backlog would then keep full.
     fn horizon(&self) -> Duration {
-        self.group.timers().heartbeat + self.readiness.store.usual_write_time() * 2 + QUEUE_TARGET
+        let group = &self.group;
+        let heartbeat = group.usual_heartbeat.read(|usual| usual.unwrap_or_else(|| group.timers().heartbeat));
+        heartbeat + self.readiness.store.usual_write_time() * 2 + QUEUE_TARGET
     }
 }
 

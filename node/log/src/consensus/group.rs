@@ -5,12 +5,13 @@ use super::options::LogOptions;
 use super::raft_clock::RaftClock;
 use super::timers::Timers;
 use crate::types::{LogId, LogNode, LogTypes};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Watched};
 use beam_wire::ids::Name;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Raft, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// A member of the Raft group. Cheap to clone.
@@ -20,6 +21,8 @@ pub(crate) struct Group {
     pub options: Arc<LogOptions>,
     pub raft: Raft<LogTypes, Machine>,
     pub clock: RaftClock,
+    /// The heartbeat that the timers would have without queues on the links, if they follow those.
+    pub usual_heartbeat: Arc<Watched<Option<Duration>>>,
     /// See [`Group::committed`].
     pub committed: watch::Receiver<Option<LogId>>,
 }

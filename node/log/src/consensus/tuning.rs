@@ -61,6 +61,7 @@ impl Tuning {
         loop {
             group.env.sleep(LOOK_EVERY).await;
             let usual = distance.read(|distance| distance.map_or(at_start, timers_for));
+            group.usual_heartbeat.update_silently(|heartbeat| *heartbeat = Some(usual.heartbeat));
             let delayed = round_trips::delayed_majority(group, &self.network, usual.heartbeat).await;
             let now = group.env.now();
             queued.retain(|(at, round_trip)| now < *at + QUEUE_REMEMBERED && *round_trip > usual.heartbeat);

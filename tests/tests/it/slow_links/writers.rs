@@ -75,7 +75,7 @@ fn impatient_writers_append_their_bytes_once() {
             anyhow::bail!("batch {seed} was never acknowledged")
         };
         let cost = measure(&site, async { try_join_all((0..BATCHES).map(write)).await.map(drop) }).await?;
-        ensure!(cost.slowest_small_call < seconds(5), "{cost:?}");
+        ensure!(cost.slowest_small_call < ms(1200), "{cost:?}");
         Ok(())
     });
 }
