@@ -267,9 +267,9 @@ drill_little_memory() {
     wait "${requests[@]}" || true
 
     kill -0 "${pids[serve]}" || fail "the kernel has ended the node"
-    echo "   $(grep -c 150000 answers || true) of 8 large queries and $(grep -c ^20 uploads || true) of 8 uploads are answered"
+    echo "   $(grep -c '^1[59]0000' answers || true) of 8 large queries and $(grep -c ^20 uploads || true) of 8 uploads are answered"
     echo "   the node has taken at most $(awk '/VmHWM/ { print int($2 / 1024) }' "/proc/${pids[serve]}/status") MiB"
-    prints 150000 "$BEAM" query 'SELECT (COUNT(*) AS ?n) { ?s ?p ?o }'
+    prints 190000 "$BEAM" query 'SELECT (COUNT(*) AS ?n) { ?s ?p ?o }'
     stop_all
     rmdir "$memory_group"
     memory_group=
