@@ -15,6 +15,7 @@ mod spare;
 mod start;
 mod vitals;
 
+pub(crate) use memory::memory_limit_bytes;
 pub use memory::{GatewayPlace, MemoryPlan};
 pub use readiness::NotReady;
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};

@@ -3,6 +3,7 @@
 //! Data goes to stdout, everything else to stderr. Exit codes: 0 success, 1 failure, 2 usage error, 3 unhealthy cluster or damaged
 //! data, 4 unavailable or timed out, 5 permission denied.
 
+mod allocator;
 mod allow;
 mod audit;
 mod backup;
@@ -196,11 +197,11 @@ pub fn run() -> ExitCode {
     database::note_choice(&matches);
     logging::start(arguments.log_format);
     let result = match arguments.command {
-        Command::Serve(args) => traced("beam", || serve::run(*args)),
-        Command::Demo(args) => traced("beam", || demo::run(args)),
-        Command::Dev(args) => traced("beam", || dev::run(args)),
-        Command::Node(args) => traced("beam-node", || node::run(args)),
-        Command::Http(args) => traced("beam-http", || http::run(*args)),
+        Command::Serve(args) => as_server("beam", || serve::run(*args)),
+        Command::Demo(args) => as_server("beam", || demo::run(args)),
+        Command::Dev(args) => as_server("beam", || dev::run(args)),
+        Command::Node(args) => as_server("beam-node", || node::run(args)),
+        Command::Http(args) => as_server("beam-http", || http::run(*args)),
         Command::Token(args) => token::run(args),
         Command::Load(Remote { args, gateway }) => target(gateway).and_then(|target| match target {
             Some(target) => load::through_gateway::run(args, target),
@@ -247,8 +248,9 @@ pub fn run() -> ExitCode {
     code
 }
 
-/// Runs a server, and exports its traces if that is configured.
-fn traced(service: &'static str, serve: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+/// Runs a server within its memory, and exports its traces if that is configured.
+fn as_server(service: &'static str, serve: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    allocator::fit_into_limit();
     let _exporter = Exporter::start(service)?;
     serve()
 }

@@ -46,7 +46,7 @@ impl MemoryPlan {
 
     /// The same in a process that needs so many bytes for other work.
     pub(super) fn beside(other_bytes: u64, root: &Path, topology: &Topology, node: &Node) -> Option<MemoryPlan> {
-        let limit_bytes = group_limits(root).into_iter().chain(machine_bytes(root)).min()?;
+        let limit_bytes = memory_limit_bytes(root)?;
         let views = topology.nodes_with(Role::View).filter(|view| view.address.ip() == node.address.ip()).count();
         let if_role = |role, bytes: u64| if node.has_role(role) { bytes } else { 0 };
         let mib = |mib: u32| u64::from(mib) << 20;
@@ -106,6 +106,11 @@ impl GatewayPlace {
 /// The cache of terms of an api node, on a machine whose views would have a cache of so many bytes.
 pub fn term_cache_bytes(view_cache_bytes: u64) -> usize {
     (view_cache_bytes / TERM_CACHE_ONE_IN).clamp(*TERM_CACHE_BYTES.start(), *TERM_CACHE_BYTES.end()) as usize
+}
+
+/// The lowest limit of the machine and of the process's control groups.
+pub(crate) fn memory_limit_bytes(root: &Path) -> Option<u64> {
+    group_limits(root).into_iter().chain(machine_bytes(root)).min()
 }
 
 fn machine_bytes(root: &Path) -> Option<u64> {
