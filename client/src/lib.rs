@@ -142,6 +142,8 @@ pub use beam_wire::message::history::{History, OnConflict, Past, Revert, Reverte
 #[doc(hidden)]
 pub use beam_wire::message::loads::{HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord, LoadSpan};
 pub use beam_wire::message::log::Place;
+#[doc(hidden)]
+pub use beam_wire::message::open::OpenRecord;
 pub use beam_wire::message::open::{Edit, Graphs, TransactionKey, TransactionKeyError};
 pub use beam_wire::message::options::RequestOptions;
 #[doc(hidden)]
@@ -149,6 +151,7 @@ pub use beam_wire::message::ownership::BackupDetails;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::quic::TraceContext;
+pub use beam_wire::settings::Isolation;
 pub use beam_wire::settings::{DEFAULT_GRAPH, Inference, PrefixError, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
 pub use beam_wire::shacl::{ValidationReport, ValidationResult, Violation};
 pub use beam_wire::term::Term;

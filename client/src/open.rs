@@ -13,11 +13,12 @@ use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::database::InDatabase;
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep};
 use beam_wire::message::open::{Edit, EditsPiece, IDLE_MAX, Opened, StepReply, TransactionKey};
-use beam_wire::message::request::UpdateOptions;
+use beam_wire::message::request::{BeginOptions, CommitOptions, UpdateOptions};
 use beam_wire::message::scope::Scope;
 use beam_wire::message::tagged::Encoded;
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{CallOptions, Caller, Peer};
+use beam_wire::settings::Isolation;
 use beam_wire::{CallError, Code, LogIndex, Position, Role, Term, TransactionId, Version, codec};
 use bytes::BytesMut;
 use futures::{Stream, StreamExt};
@@ -32,10 +33,12 @@ const BEGIN_ATTEMPTS: u32 = 3;
 /// How long a failed step waits for its rollback. The transaction also ends by itself.
 const ROLLBACK_WAIT: Duration = Duration::from_secs(1);
 
-/// A transaction that stays open over several calls. Its queries and updates see its own changes, and it is serializable.
+/// A transaction that stays open over several calls. Its queries and updates see its own changes, and it is serializable, unless it
+/// or its database has another [`Isolation`].
 ///
 /// All steps read one version: the latest at the first read. Nothing is locked: [`OpenTransaction::commit`] fails with a conflict
-/// if another transaction has changed what this one has read. A transaction that is dropped is rolled back after 60 s.
+/// if another transaction has changed what this one has read. A transaction that is dropped is rolled back after 60 s, and any
+/// transaction after two hours.
 ///
 /// ```no_run
 /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
@@ -66,8 +69,20 @@ impl Client {
     /// [`ClientError::Refused`] with [`Code::Overloaded`] if the user has too many open transactions; [`ClientError::NodeTooOld`];
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn begin(&self) -> Result<OpenTransaction, ClientError> {
+        self.begin_with(BeginOptions::default()).await
+    }
+
+    /// As [`Client::begin`], at this level instead of that of the database.
+    ///
+    /// # Errors
+    /// As [`Client::begin`].
+    pub async fn begin_at(&self, isolation: Isolation) -> Result<OpenTransaction, ClientError> {
+        self.begin_with(BeginOptions { isolation: Some(isolation) }).await
+    }
+
+    async fn begin_with(&self, options: BeginOptions) -> Result<OpenTransaction, ClientError> {
         let client = self.for_one_call();
-        let request = self.in_database(ApiBegin { user: self.user.clone() })?;
+        let request = self.in_database(ApiBegin { user: self.user.clone(), options })?;
         let mut attempts = 0;
         loop {
             attempts += 1;
@@ -116,7 +131,7 @@ impl OpenTransaction {
     }
 
     /// Runs a query, and returns its result as a stream. Read it to its end: after a result that has broken off or was dropped,
-    /// the transaction stays open, but conflicts with every concurrent write.
+    /// the transaction stays open, but a serializable one conflicts with every concurrent write that it may read.
     ///
     /// # Errors
     /// As [`Client::query`]; [`ClientError::Refused`] with [`Code::NoTransaction`] if the transaction is not open.
@@ -215,20 +230,22 @@ impl OpenTransaction {
     /// [`ClientError::Violation`]. After [`ClientError::OutcomeUnknown`], repeat the commit with the [key](OpenTransaction::key). The id
     /// in that error is only for [`Client::committed`], and not for another write.
     pub async fn commit(self) -> Result<Version, ClientError> {
-        self.send_commit(true).await
+        self.commit_with_rights(true, CommitOptions::default()).await
     }
 
     /// As [`OpenTransaction::commit`], for a user who may only read. It is refused if the transaction has changes.
     #[doc(hidden)]
     pub async fn commit_as_reader(self) -> Result<Version, ClientError> {
-        self.send_commit(false).await
+        self.commit_with_rights(false, CommitOptions::default()).await
     }
 
-    async fn send_commit(self, may_write: bool) -> Result<Version, ClientError> {
+    /// As [`OpenTransaction::commit`], for a user whose rights may have changed. It is refused unless all steps are within them.
+    #[doc(hidden)]
+    pub async fn commit_with_rights(self, may_write: bool, options: CommitOptions) -> Result<Version, ClientError> {
         self.check_not_failed()?;
         let client = self.client.for_one_call();
         let id = self.opened.id(client.own_database()?);
-        let request = &client.in_database(ApiCommit { transaction: self.opened.clone(), may_write })?;
+        let request = &client.in_database(ApiCommit { transaction: self.opened.clone(), may_write, options })?;
 
         let first = match traced(&client.for_one_request(), Box::pin(self.ask_home(&client, request))).await {
             Ok(version) => {

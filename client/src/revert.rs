@@ -10,7 +10,7 @@ use crate::reach::Changes;
 use beam_wire::failure::Panics;
 use beam_wire::message::history::{ApiRevert, Revert, RevertReply, Reverted};
 use beam_wire::message::loads::LoadId;
-use beam_wire::message::request::{ChangesOptions, RevertRequest};
+use beam_wire::message::request::{RevertOptions, RevertRequest};
 use beam_wire::{CallError, Code, Name, TransactionId};
 use std::time::Duration;
 
@@ -89,7 +89,7 @@ impl Client {
         mut progress: impl FnMut(u64),
     ) -> Result<Reverted, ClientError> {
         let revert = ApiRevert { revert: revert.clone(), id, user: self.user.clone() };
-        let request = RevertRequest { revert, options: ChangesOptions { load } };
+        let request = RevertRequest { revert, options: RevertOptions { load, is_user_admin: self.is_user_admin } };
         // Once an attempt has ended without a result, no later error shows that nothing was changed.
         let mut unknown = None;
         let panics = Panics::default();

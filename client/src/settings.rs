@@ -7,8 +7,9 @@ use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{
-    ALLOW_WARNINGS, Analyzer, INFERENCE, Inference, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX, QUOTA, RESERVED,
-    SETTINGS_GRAPH, SPATIAL_INDEX, SPATIAL_RELATIONS, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name, quota_of,
+    ALLOW_WARNINGS, Analyzer, INFERENCE, ISOLATION, Inference, Isolation, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX, QUOTA,
+    RESERVED, SETTINGS_GRAPH, SPATIAL_INDEX, SPATIAL_RELATIONS, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name,
+    quota_of,
 };
 use beam_wire::{Position, Term, TermId, Version};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +36,8 @@ pub struct Settings {
     pub spatial_relations: bool,
     /// The size of one replica, in bytes, from which inserts are refused.
     pub quota_bytes: Option<u64>,
+    /// The level of open transactions that name none. Without it, they are serializable.
+    pub isolation: Option<Isolation>,
 }
 
 impl Settings {
@@ -61,6 +64,10 @@ impl Settings {
                 }
                 (_, value) if predicate == SPATIAL_RELATIONS => {
                     settings.spatial_relations |= TermId::of(&value) == RESERVED.union_is_on.object;
+                }
+                (_, value) if predicate == ISOLATION => {
+                    let level = Isolation::of_value(TermId::of(&value));
+                    settings.isolation = Some(settings.isolation.map_or(level, |other| other.min(level)));
                 }
                 (_, value) if predicate == QUOTA => {
                     settings.quota_bytes = settings.quota_bytes.into_iter().chain(quota_of(&value)).min();
@@ -92,6 +99,15 @@ impl Client {
             let object = row.pop()??;
             Some([Term::Iri(SETTINGS_GRAPH.into()), row.pop()??, object])
         })))
+    }
+
+    /// Sets [`Settings::isolation`], and returns the version from which that holds.
+    ///
+    /// # Errors
+    /// As [`Client::update`]; [`beam_wire::Code::Denied`] unless the client is an admin.
+    pub async fn set_isolation(&self, level: Isolation) -> Result<Version, ClientError> {
+        let value = (level != Isolation::Serializable).then(|| format!("\"{}\"", level.name()));
+        self.replace_setting(ISOLATION, value.as_slice()).await
     }
 
     /// Sets or removes [`Settings::quota_bytes`], and returns the version of that change. Api nodes follow within a few seconds.

@@ -3,6 +3,7 @@
 use crate::codec;
 use crate::error::{CallError, Code};
 use crate::message::Kind;
+use crate::message::open::Opened;
 
 /// The maximum size of a query or an update, in bytes: 16 MiB of data, and what is around it.
 pub const TEXT_BYTES_MAX: usize = 17 << 20;
@@ -28,7 +29,7 @@ impl From<TextTooLong> for CallError {
     }
 }
 
-/// The size of the text in an encoded request, in bytes; 0 if it has none. The text is the first field of its request.
+/// The size of the text in an encoded request, in bytes; 0 if it has none. The text is at the beginning of its request.
 pub(crate) fn text_bytes(kind: Option<Kind>, request: &[u8]) -> usize {
     use Kind::*;
     match kind {
@@ -39,6 +40,10 @@ pub(crate) fn text_bytes(kind: Option<Kind>, request: &[u8]) -> usize {
         Some(ApiEvaluate | ApiPlan) => match codec::take_borrowed::<LongBody<'_>>(request) {
             Ok((LongBody::Sparql(text) | LongBody::Validate(text) | LongBody::ValidateTemplate(text), _)) => text.len(),
             Err(_) => 0,
+        },
+        Some(ApiStep) => match codec::take_borrowed::<(Opened, Option<&[u8]>)>(request) {
+            Ok(((_, Some(text)), _)) => text.len(),
+            _ => 0,
         },
         _ => 0,
     }

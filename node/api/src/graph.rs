@@ -1,30 +1,47 @@
 //! Streams all triples of a graph, in bounded memory, by its index or as an export reads them.
 
-use crate::admit::Limit;
+use crate::admit::{DatabaseLimit, Limit};
 use crate::database::midway;
 use crate::source::Sources;
 use crate::version::Versions;
-use beam_engine::CHUNK_BYTES;
+use crate::write::whole_graphs;
+use beam_engine::{CHUNK_BYTES, Source};
 use beam_fanout::Tally;
 use beam_fanout::lookup::text_bytes;
 use beam_fanout::snapshot::{self, Batch, Wanted};
 use beam_wire::env::Env;
 use beam_wire::fact::GraphPattern;
-use beam_wire::message::api::{ApiGraph, QueryReply, Shape};
+use beam_wire::message::api::{ApiGraph, QueryReply, SMALL_GRAPH_FACTS_MAX, Shape};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Term, TermId, Version};
 use futures::stream::{BoxStream, TryStreamExt};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Graphs that are read at once. Each has the batches and the term cache of an export.
+/// Graphs of one database that are read at once. Each has the batches and the term cache of an export.
 const GRAPHS_MAX: usize = 16;
+/// A graph within these sizes takes so little that it is read even while those places are taken.
+const SMALL_BYTES_MAX: usize = 256 << 10;
+const SMALL_GRAPHS_MAX: usize = 32;
 /// How long views may take to respond.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
+/// The limit of the node, which has a reserve for other databases.
 pub(super) fn limit() -> Limit {
-    Limit::new(GRAPHS_MAX, "graphs are already being read on this node", 100)
+    Limit::new(GRAPHS_MAX + GRAPHS_MAX / 4, "graphs are already being read on this node", 100)
+}
+
+pub(super) fn limit_within(of_node: &Arc<Limit>) -> DatabaseLimit {
+    DatabaseLimit::of(
+        of_node,
+        Limit::new(GRAPHS_MAX, "graphs of this database are already being read on this node", 100),
+    )
+}
+
+pub(super) fn small_limit() -> Limit {
+    Limit::new(SMALL_GRAPHS_MAX, "small graphs of this database are already being read on this node", 100)
 }
 
 /// What readers of whole graphs need.
@@ -32,17 +49,24 @@ pub(crate) struct Graphs {
     pub env: Env,
     pub versions: Arc<Versions>,
     pub sources: Arc<Sources>,
-    pub limit: Arc<Limit>,
+    pub limit: Arc<DatabaseLimit>,
+    pub small_limit: Limit,
 }
 
 impl Graphs {
     /// Answers with a head, triples and a summary.
     pub(super) async fn graph(&self, call: &mut Handle<ApiGraph>, deadline: Instant) -> Result<(), CallError> {
-        let _admitted = self.limit.enter()?;
+        let admitted = self.limit.enter();
+        let _small = admitted.is_err().then(|| self.small_limit.enter()).transpose()?;
         let version = self.versions.resolve(call.request.position, deadline).await?;
         self.sources.confirm(version, deadline).await?;
         let graphs =
             call.request.graph.as_ref().map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph)));
+        let _admitted = match admitted {
+            Err(_) if Box::pin(self.is_small(graphs, version, deadline)).await? => None,
+            admitted => Some(admitted?),
+        };
+
         let wanted = Wanted { at: version, graphs, idle: IDLE_MAX };
         let (Sources { fanout, terms, .. }, tally) = (&*self.sources, Tally::default());
         let facts_fetched = match snapshot::graph_facts(&self.env, fanout, wanted, &tally) {
@@ -53,6 +77,17 @@ impl Graphs {
             None => self.send_copied(call, wanted).await.map_err(midway)?,
         };
         call.reply(&QueryReply::Summary { facts_fetched, requests: 0, hedges: 0 }).await
+    }
+
+    async fn is_small(&self, graphs: GraphPattern, at: Version, deadline: Instant) -> Result<bool, CallError> {
+        let source = self.sources.at(at, deadline);
+        let found = source.lookup(whole_graphs(&[graphs]), SMALL_GRAPH_FACTS_MAX).await?;
+        if !found.complete || found.facts.len() > SMALL_GRAPH_FACTS_MAX {
+            return Ok(false);
+        }
+        let ids = BTreeSet::from_iter(found.facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object]));
+        let with_text = ids.into_iter().filter(|id| id.inline().is_none());
+        Ok(source.terms_within(with_text.collect(), SMALL_BYTES_MAX).await?.is_some())
     }
 
     /// Sends the head and the triples of a copy. Returns their number.

@@ -55,6 +55,7 @@ impl ApiRole {
             match call.kind {
                 kind if takes_database(kind) => api.serve_in_database(call, origin).await,
                 Kind::ApiQueries => Box::pin(api.databases.default.queries.list_queries(call.open()?)).await,
+                Kind::ApiTransactions => Box::pin(api.transactions.list(call.open()?)).await,
                 Kind::ApiPlace => {
                     let mut call = call.open::<ApiPlace>()?;
                     let place = Box::pin(api.versions.complete(call.request.place)).await?;
@@ -68,7 +69,7 @@ impl ApiRole {
                 Kind::ApiDatabases => Box::pin(api.databases.list(call.open()?, deadline)).await,
                 Kind::ApiChangeDatabase => {
                     let mut call = call.open::<ApiChangeDatabase>()?;
-                    let sender = Sender::new(&call.peer.identity, call.request.user.clone());
+                    let sender = Sender::of_empty(&call.peer.identity, call.request.user.clone());
                     let writes = &api.databases.default.writes;
                     let (version, dropped) = Box::pin(writes.change_catalog(&call.request, &sender, deadline)).await?;
                     if let Some(dropped) = dropped {
@@ -188,8 +189,8 @@ impl ApiRole {
             Kind::ApiModify => Box::pin(databases.serve::<ApiModify>(call, deadline, latest, move |database, call| {
                 let origin = origin.clone();
                 Box::pin(async move {
-                    let sender = Sender::new(&call.peer.identity, call.request.options.tenant.clone());
-                    let outcome = database.updates.update(&call.request, sender, origin).await?;
+                    let sender = Sender::of_update(&call.peer.identity, &call.request.options);
+                    let outcome = database.updates.update(&call.request, &sender, origin).await?;
                     call.reply(&outcome).await
                 })
             })),
@@ -199,16 +200,15 @@ impl ApiRole {
                     Box::pin(async move {
                         // The text is this node's own, so it may write the settings for any writer.
                         let request = adding_prefixes(&call.request);
-                        let sender = Sender { is_admin: true, ..Sender::new(&call.peer.identity, None) };
-                        call.reply(&database.updates.update(&request, sender, origin).await?.into()).await
+                        let sender = Sender::of_own_text(&call.peer.identity);
+                        call.reply(&database.updates.update(&request, &sender, origin).await?.into()).await
                     })
                 }))
             }
             Kind::ApiTransact => {
                 Box::pin(databases.serve::<TransactRequest>(call, deadline, latest, move |database, call| {
                     Box::pin(async move {
-                        let mut sender = Sender::new(&call.peer.identity, call.request.options.user.clone());
-                        sender.is_user_admin |= sender.is_admin && call.request.options.is_user_admin;
+                        let sender = Sender::of_transact(&call.peer.identity, &call.request.options);
                         let reply = transact(&database.writes, &call.request, &sender, deadline).await?;
                         call.reply(&reply).await
                     })
@@ -285,7 +285,7 @@ impl ApiRole {
             }),
             Kind::ApiRevert => Box::pin(async move {
                 let (database, call) = databases.confirmed::<RevertRequest>(call, deadline, latest).await?;
-                let sender = Sender::new(&call.peer.identity, call.request.revert.user.clone());
+                let sender = Sender::of_revert(&call.peer.identity, &call.request);
                 database.history.revert(call, &sender, deadline).await.map_err(|error| database.with_name(error))
             }),
             Kind::ApiWatchFrom => Box::pin(async move {
@@ -323,7 +323,15 @@ async fn query_in_transaction(
 ) -> Result<(), CallError> {
     let opened = call.request.options.open.as_ref().expect("the caller has checked the option");
     let reading = transactions.read(opened, &named.sources.database.name, &origin).await?;
-    reading.database().queries.query(call, origin, Some(&reading)).await
+    let is_replaced = reading.database().sources.database.id != named.sources.database.id;
+    match reading.database().queries.query(call, origin, Some(&reading)).await {
+        // The caller would look for the database that has the name now, and find this one again.
+        Err(error) if error.code == Code::NoDatabase && is_replaced => Err(CallError::never(
+            Code::NoTransaction,
+            "the database of the transaction was dropped. Begin a new transaction",
+        )),
+        outcome => outcome,
+    }
 }
 
 /// The position of a request that names none: it is for the live database.

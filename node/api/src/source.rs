@@ -99,7 +99,7 @@ impl Sources {
         let own = &self.limits;
         let memory_bytes_max = scope.memory_bytes.unwrap_or(u64::MAX).min(own.memory_bytes_max as u64) as usize;
         let control = control.clone();
-        let pool = own.pool.for_tenant(tenant);
+        let pool = own.pool.charging(self.database.id, tenant);
         Ok(Limits {
             pool,
             deadline: Some(deadline),

@@ -15,7 +15,7 @@ mod catch_up;
 mod filter;
 mod watcher;
 
-use crate::admit::Limit;
+use crate::admit::{DatabaseLimit, Limit};
 use crate::source::Sources;
 use crate::version::Versions;
 use crate::write::verdict::verdict;
@@ -42,11 +42,19 @@ use std::time::Duration;
 use tokio::time::Instant;
 use watcher::Watcher;
 
-/// Watchers of one api node. Each has its own stream of the log, and its own questions to views.
+/// Watchers of one database on an api node. Each has its own stream of the log, and its own questions to views.
 const WATCHERS_MAX: usize = 256;
 
+/// The limit of the node, which has a reserve for other databases.
 pub(super) fn limit() -> Limit {
-    Limit::new(WATCHERS_MAX, "watchers are already connected to this node", 1000)
+    Limit::new(WATCHERS_MAX + WATCHERS_MAX / 4, "watchers are already connected to this node", 1000)
+}
+
+pub(super) fn limit_within(of_node: &Arc<Limit>) -> DatabaseLimit {
+    DatabaseLimit::of(
+        of_node,
+        Limit::new(WATCHERS_MAX, "watchers of this database are already connected to this node", 1000),
+    )
 }
 
 /// How long one step may take: an answer from views, or finding the position in the log.
@@ -62,9 +70,9 @@ pub(crate) struct Watches {
     pub versions: Arc<Versions>,
     pub log: RemoteLog,
     pub sources: Arc<Sources>,
-    pub limit: Arc<Limit>,
+    pub limit: DatabaseLimit,
     /// A snapshot counts as the read of a whole graph.
-    pub graph_limit: Arc<Limit>,
+    pub graph_limit: Arc<DatabaseLimit>,
 }
 
 impl Watches {

@@ -39,15 +39,15 @@ impl Share {
     /// Adds bytes that are about to be written, unless they would exceed the budget. Returns whether it did.
     #[must_use]
     pub fn grow(&mut self, bytes: u64) -> bool {
-        self.grow_for_tenant(bytes, 0)
+        self.grow_within(bytes, [])
     }
 
-    /// The same for a tenant that holds so many bytes in all. It gets no more once it has three quarters of the budget.
+    /// The same for owners, each of which gets no more once it holds its portion of the budget.
     #[must_use]
-    pub fn grow_for_tenant(&mut self, bytes: u64, held_bytes: u64) -> bool {
+    pub fn grow_within(&mut self, bytes: u64, owners: impl IntoIterator<Item = Portion>) -> bool {
         let room_after = (self.budget.room)(&self.directory).saturating_sub(bytes);
         let budget_bytes = room_after.midpoint(self.budget.used_bytes.load(Relaxed) + bytes);
-        if held_bytes > budget_bytes / 4 * 3 {
+        if owners.into_iter().any(|owner| owner.held_bytes > budget_bytes / 8 * owner.eighths) {
             return false;
         }
         let within_half = |used: u64| Some(used + bytes).filter(|used| *used <= room_after);
@@ -65,6 +65,15 @@ impl Share {
     }
 }
 
+/// What an owner of files holds of a budget, and may hold.
+#[derive(Clone, Copy, Debug)]
+pub struct Portion {
+    /// The size of all its files.
+    pub held_bytes: u64,
+    /// Its limit, in eighths of the budget.
+    pub eighths: u64,
+}
+
 impl Drop for Share {
     fn drop(&mut self) {
         self.set(0);
@@ -79,7 +88,10 @@ mod tests {
     fn a_tenant_leaves_a_quarter_to_the_others() {
         let mut share = Budget::new(|_| 1200).share(Path::new(""));
         share.set(800);
-        assert_eq!([800, 700].map(|held| share.grow_for_tenant(10, held)), [false, true]);
+        assert_eq!(
+            [800, 700].map(|held_bytes| share.grow_within(10, [Portion { held_bytes, eighths: 6 }])),
+            [false, true]
+        );
     }
 
     #[test]

@@ -148,7 +148,7 @@ impl<'a> Context<'a> {
         let memory = room.memory.clone();
         let shortcuts = memory.for_shortcuts();
         if let Some(reads) = &mut options.reads {
-            reads.limit_by(options.env.sizes());
+            reads.continue_with(&options.limits.rights, options.env.sizes());
             options.limits.record_settings(reads);
         }
         Context {

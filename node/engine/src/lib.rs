@@ -27,6 +27,7 @@
 //! schema, and [`shacl`] validates with the same operators.
 
 mod access;
+mod account;
 mod batch;
 mod bindings;
 mod bits;
@@ -103,7 +104,7 @@ pub use spill::ScratchSpace;
 pub use task::Task;
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
-pub use update::{BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, Reads, StreamedMap, plan_update};
+pub use update::{BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Conflicts, Large, Reads, StreamedMap, plan_update};
 pub use update::{ChangesSoFar, Draft, Step, Unwritten, edit_reads};
 pub use values::{IdRange, IdRanges, ValueOrder, digest};
 pub use web::{Select, Selected, Solutions, UPSTREAM_FAILURE, Web};
@@ -129,6 +130,8 @@ pub struct Limits {
     pub memory_bytes_max: usize,
     /// An update that changes more facts, or clears graphs, returns [`Large`] changes. None if the cluster cannot write these.
     pub entry_facts_max: Option<usize>,
+    /// How views will judge the read set of an update.
+    pub conflicts: Conflicts,
     /// The caller's deadline.
     pub deadline: Option<Instant>,
     /// The graphs that the query may read and write.
@@ -159,6 +162,7 @@ impl Default for Limits {
             scratch: None,
             control: Control::default(),
             entry_facts_max: None,
+            conflicts: Conflicts::default(),
             web: None,
             inference: None,
             spatial_relations: None,

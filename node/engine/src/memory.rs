@@ -2,9 +2,9 @@
 
 use super::Result;
 use crate::QueryError;
+use crate::account::{Account, Owner};
 use crate::context::lock;
-use beam_wire::Name;
-use beam_wire::{CallError, Code};
+use beam_wire::{CallError, Code, DatabaseId, Name};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, Weak};
@@ -30,16 +30,9 @@ pub struct Pool {
     used: Arc<AtomicUsize>,
     /// What the process can spare for it, including the reserve.
     limit_bytes: Option<usize>,
-    tenants: Arc<Mutex<BTreeMap<Name, Weak<Tenant>>>>,
-    pub(crate) tenant: Option<Arc<Tenant>>,
-}
-
-/// What the queries of one tenant, such as a token, hold on a node.
-#[derive(Debug)]
-pub(crate) struct Tenant {
-    name: Name,
-    memory_bytes: AtomicUsize,
-    pub file_bytes: AtomicUsize,
+    all_accounts: Arc<Mutex<BTreeMap<Owner, Weak<Account>>>>,
+    /// The accounts that its memory and its temporary files are charged to.
+    pub(crate) accounts: Arc<[Arc<Account>]>,
 }
 
 impl Pool {
@@ -52,22 +45,23 @@ impl Pool {
         self.limit_bytes.map_or(RESERVE_BYTES, |limit| RESERVE_BYTES.min(limit / 8))
     }
 
-    /// The same pool for the queries of a tenant, which together leave room for one of the largest size.
-    pub fn for_tenant(&self, tenant: Option<&Name>) -> Pool {
-        let share = tenant.map(|tenant| {
-            let mut all = lock(&self.tenants);
-            all.get(tenant).and_then(Weak::upgrade).unwrap_or_else(|| {
-                all.retain(|_, share| share.strong_count() > 0);
-                let share = Arc::new(Tenant { name: tenant.clone(), memory_bytes: 0.into(), file_bytes: 0.into() });
-                all.insert(tenant.clone(), Arc::downgrade(&share));
-                share
+    /// The same pool for the work of a tenant, such as a token, in a database. Each of the two leaves a reserve to others.
+    pub fn charging(&self, database: DatabaseId, tenant: Option<&Name>) -> Pool {
+        let owners = tenant.cloned().map(Owner::Tenant).into_iter().chain([Owner::Database(database)]);
+        let mut all = lock(&self.all_accounts);
+        let account_of = |owner: Owner| {
+            all.get(&owner).and_then(Weak::upgrade).unwrap_or_else(|| {
+                all.retain(|_, account| account.strong_count() > 0);
+                let account = Arc::new(Account::new(owner.clone()));
+                all.insert(owner, Arc::downgrade(&account));
+                account
             })
-        });
-        Pool { tenant: share, ..self.clone() }
+        };
+        Pool { accounts: owners.map(account_of).collect(), ..self.clone() }
     }
 
     pub(crate) fn tenant_name(&self) -> Option<Name> {
-        self.tenant.as_ref().map(|tenant| tenant.name.clone())
+        self.accounts.iter().find_map(|account| account.tenant().cloned())
     }
 }
 
@@ -176,19 +170,17 @@ impl Held {
         if grows && query > self.memory.max {
             return Err(self.memory.exceeded(self.what));
         }
+        if !grows {
+            return Ok(());
+        }
+
+        let pool_max = self.memory.pool_max();
         let reserve = if query <= SMALL_BYTES { self.memory.pool.reserve_bytes() } else { 0 };
-        if grows && pool > self.memory.pool_max().saturating_add(reserve) {
+        if pool > pool_max.saturating_add(reserve) {
             let message = format!("the queries of this node hold {} MiB already. Retry later", pool >> 20);
             return Err(CallError::later(Code::Overloaded, 500, message).into());
         }
-
-        let of_tenant = self.memory.pool.tenant.as_ref().map_or(0, |tenant| tenant.memory_bytes.load(Relaxed));
-        if grows && query > SMALL_BYTES && of_tenant > self.memory.pool_max() / POOL_QUERIES * (POOL_QUERIES - 1) {
-            let message =
-                format!("the queries of this token hold {} MiB on this node already. Retry later", of_tenant >> 20);
-            return Err(CallError::later(Code::Overloaded, 500, message).into());
-        }
-        Ok(())
+        Ok(self.memory.pool.accounts.iter().try_for_each(|account| account.check_memory(pool_max, reserve))?)
     }
 
     /// Holds so many bytes more.
@@ -199,8 +191,8 @@ impl Held {
     /// Returns what the query and the pool hold then.
     fn set(&mut self, bytes: usize) -> [usize; 2] {
         let change = bytes.wrapping_sub(std::mem::replace(&mut self.bytes, bytes));
-        if let Some(tenant) = &self.memory.pool.tenant {
-            tenant.memory_bytes.fetch_add(change, Relaxed);
+        for account in self.memory.pool.accounts.iter() {
+            account.memory_bytes.fetch_add(change, Relaxed);
         }
         [&self.memory.used, &*self.memory.pool.used].map(|used| used.fetch_add(change, Relaxed).wrapping_add(change))
     }
@@ -238,14 +230,29 @@ mod tests {
 mod tenant_tests {
     use super::*;
 
+    fn take(pool: &Pool, database: u64, tenant: &str, bytes: usize) -> Result<Held> {
+        let pool = pool.charging(DatabaseId(database), Name::new(tenant).ok().as_ref());
+        let mut held = Memory::new(crate::MEMORY_BYTES, pool).hold("rows");
+        held.resize(bytes).map(|()| held)
+    }
+
+    #[test]
+    fn many_small_holders_leave_room_for_other_tenants_and_databases() {
+        let pool = Pool::default();
+        let take_all = |tenant| Vec::from_iter(std::iter::from_fn(|| take(&pool, 1, tenant, 1 << 20).ok()));
+        let first = take_all("greedy");
+        assert_eq!(first.len(), 1600);
+        assert!(take(&pool, 1, "other", 400 << 20).is_ok());
+
+        let second = take_all("greedy-too");
+        assert_eq!(first.len() + second.len(), 2176);
+        assert!(take(&pool, 1, "other", 1 << 20).is_err() && take(&pool, 2, "other", SMALL_BYTES).is_ok());
+    }
+
     #[test]
     fn the_queries_of_one_tenant_leave_room_for_another() {
         let pool = Pool::default();
-        let largest = |tenant: &str| {
-            let mut held =
-                Memory::new(crate::MEMORY_BYTES, pool.for_tenant(Name::new(tenant).ok().as_ref())).hold("rows");
-            held.resize(crate::MEMORY_BYTES).map(|()| held)
-        };
+        let largest = |tenant| take(&pool, 1, tenant, crate::MEMORY_BYTES);
         let queries = ["greedy", "greedy", "greedy", "greedy", "other"].map(largest);
         assert_eq!(queries.each_ref().map(Result::is_ok), [true, true, true, false, true]);
     }

@@ -1,5 +1,6 @@
 //! Who makes a request: the holder of a token, the user of an identity provider, or an anonymous visitor.
 
+mod account;
 mod caller;
 mod directory;
 mod in_use;
@@ -8,20 +9,22 @@ mod provider;
 mod users;
 mod visitors;
 
+pub(crate) use account::{Account, Amount, Charge};
 pub use caller::Limits;
-pub(crate) use caller::{Caller, Holder, Slot, Spooled};
+pub(crate) use caller::{Caller, Holder};
 pub use directory::TokenOptions;
+pub(crate) use in_use::InUse;
 pub(crate) use provider::Endpoints;
+pub(crate) use visitors::RUNNING_MAX;
 
-use super::body::header;
-use super::problem::Problem;
-use super::tokens::{Credential, Issuer, TokensError, check_provider_url};
+use crate::http::problem::Problem;
+use crate::tokens::{Credential, Issuer, TokensError, check_provider_url};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use beam_wire::Code;
 use beam_wire::env::{Env, Task};
+use beam_wire::{Code, DatabaseName};
 use directory::{Directory, Reader};
 use hyper::HeaderMap;
-use hyper::header::AUTHORIZATION;
+use hyper::header::{AUTHORIZATION, HeaderValue};
 use jwt::Jwt;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -30,20 +33,27 @@ use users::Users;
 use visitors::Visitors;
 
 /// What a request shows of its sender.
-pub(super) struct Sender<'r> {
-    pub headers: &'r HeaderMap,
-    pub certificate: Option<&'r Credential>,
+#[derive(Clone)]
+pub(crate) struct Sender {
+    authorization: Option<HeaderValue>,
+    certificate: Option<Credential>,
     pub address: IpAddr,
 }
 
+impl Sender {
+    pub fn new(headers: &HeaderMap, certificate: Option<&Credential>, address: IpAddr) -> Sender {
+        Sender { authorization: headers.get(AUTHORIZATION).cloned(), certificate: certificate.cloned(), address }
+    }
+}
+
 /// Knows all callers.
-pub(super) enum Access {
+pub(crate) enum Access {
     Open(Arc<Caller>),
     Tokens(Box<Guard>),
 }
 
 /// Admits the callers of a file of tokens.
-pub(super) struct Guard {
+pub(crate) struct Guard {
     env: Env,
     /// None while the file is unusable: it may revoke a token, so all are refused.
     directory: watch::Receiver<Option<Arc<Directory>>>,
@@ -63,6 +73,10 @@ impl Access {
         Ok(Access::Tokens(Box::new(Guard { env: env.clone(), directory, users, visitors, _reading })))
     }
 
+    pub fn has_tokens(&self) -> bool {
+        matches!(self, Access::Tokens(_))
+    }
+
     /// Fails while all requests are refused.
     pub fn check(&self) -> Result<(), Problem> {
         match self {
@@ -72,9 +86,9 @@ impl Access {
     }
 
     /// Whether a request has no credential, and is served nevertheless. Any page may send such a request, and read its response.
-    pub fn is_public(&self, sender: &Sender<'_>) -> bool {
+    pub fn is_public(&self, sender: &Sender) -> bool {
         let Access::Tokens(guard) = self else { return false };
-        let has_credential = sender.headers.contains_key(AUTHORIZATION) || sender.certificate.is_some();
+        let has_credential = sender.authorization.is_some() || sender.certificate.is_some();
         !has_credential && guard.directory().is_ok_and(|directory| directory.get(&Credential::Anonymous).is_some())
     }
 
@@ -99,19 +113,33 @@ impl Access {
     }
 
     /// The caller with the token in the headers, or else with the certificate. An anonymous caller waits for its turn here.
-    pub async fn identify(&self, sender: &Sender<'_>) -> Result<Arc<Caller>, Problem> {
+    pub async fn identify(&self, sender: &Sender) -> Result<Arc<Caller>, Problem> {
         let guard = match self {
             Access::Open(caller) => return Ok(caller.clone()),
             Access::Tokens(guard) => guard,
         };
-        let directory = guard.directory()?;
-        match (header(sender.headers, AUTHORIZATION), sender.certificate) {
-            (Some(authorization), _) => guard.bearer(&directory, authorization).await,
-            (None, Some(certificate)) => {
-                directory.get(certificate).ok_or_else(|| unknown("the client certificate is unknown or revoked"))
-            }
-            (None, None) => Box::pin(guard.visitor(&directory, sender.address)).await,
+        match guard.holder(sender).await? {
+            Some(caller) => Ok(caller),
+            None => Box::pin(guard.visitor(sender.address)).await,
         }
+    }
+
+    /// Fails if the sender of a running request would no longer get the rights with which that has begun.
+    pub async fn confirm(
+        &self,
+        sender: &Sender,
+        first: &Caller,
+        database: Option<&DatabaseName>,
+    ) -> Result<(), Problem> {
+        let Access::Tokens(guard) = self else { return Ok(()) };
+        let caller = match guard.holder(sender).await? {
+            Some(caller) => caller,
+            None => guard.anonymous()?,
+        };
+        if caller.has_rights_of(first, database) {
+            return Ok(());
+        }
+        Err(Problem::denied(format!("the rights of {first} have changed")))
     }
 }
 
@@ -119,6 +147,19 @@ impl Guard {
     fn directory(&self) -> Result<Arc<Directory>, Problem> {
         let unusable = || Problem::of_code(Code::Unavailable, "the gateway cannot read its tokens: see its log");
         self.directory.borrow().clone().ok_or_else(unusable)
+    }
+
+    /// None if the sender shows no credential.
+    async fn holder(&self, sender: &Sender) -> Result<Option<Arc<Caller>>, Problem> {
+        let directory = self.directory()?;
+        let revoked = || unknown("the client certificate is unknown or revoked");
+        match (&sender.authorization, &sender.certificate) {
+            (Some(authorization), _) => {
+                self.bearer(&directory, authorization.to_str().unwrap_or_default()).await.map(Some)
+            }
+            (None, Some(certificate)) => directory.get(certificate).ok_or_else(revoked).map(Some),
+            (None, None) => Ok(None),
+        }
     }
 
     async fn bearer(&self, directory: &Directory, authorization: &str) -> Result<Arc<Caller>, Problem> {
@@ -135,13 +176,16 @@ impl Guard {
         Ok(caller)
     }
 
-    async fn visitor(&self, directory: &Directory, address: IpAddr) -> Result<Arc<Caller>, Problem> {
+    fn anonymous(&self) -> Result<Arc<Caller>, Problem> {
         let needed = || unknown("a token is needed, in the header `Authorization: Bearer TOKEN`");
-        let limits = directory.get(&Credential::Anonymous).ok_or_else(needed)?.limits;
+        self.directory()?.get(&Credential::Anonymous).ok_or_else(needed)
+    }
+
+    async fn visitor(&self, address: IpAddr) -> Result<Arc<Caller>, Problem> {
+        let limits = self.anonymous()?.limits;
         let visit = self.visitors.enter(&self.env, address, &limits).await?;
         // The token may have been revoked during the wait.
-        let rights = self.directory()?.get(&Credential::Anonymous).ok_or_else(needed)?;
-        Ok(Arc::new(rights.for_visit(visit)))
+        Ok(Arc::new(self.anonymous()?.for_visit(visit)))
     }
 }
 

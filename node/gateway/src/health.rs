@@ -3,12 +3,12 @@
 //! An api node tries what a request would need: it reads from a replica of each partition, and for writes asks the log and the disks.
 //! That takes no slot of a query, so busy gateways do not all leave their pool at once.
 
-use super::access::Access;
-use super::body::{Response, whole};
-use super::drain::Drain;
-use super::monitor::Latest;
-use super::parameters::Parameters;
-use super::problem::Problem;
+use crate::access::Access;
+use crate::drain::Drain;
+use crate::http::body::{Response, whole};
+use crate::http::parameters::Parameters;
+use crate::http::problem::Problem;
+use crate::monitor::Latest;
 use beam_client::{Client, ClientError};
 use beam_wire::env::Watched;
 use beam_wire::message::vitals::ApiReady;

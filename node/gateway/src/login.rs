@@ -2,8 +2,8 @@
 //!
 //! The page does all of that by itself. The gateway only tells it where, and never has a secret of the provider.
 
-use super::access::Access;
-use super::body::{Response, json};
+use crate::access::Access;
+use crate::http::body::{Response, json};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Divides the memory that a gateway may take in a container.
 
-use super::share::{Shares, Work};
+use crate::share::{Shares, Work};
 use beam_client::TEXT_BYTES_MAX;
 use beam_engine::{MEMORY_BYTES, Pool};
 
@@ -53,12 +53,12 @@ mod tests {
             let Budgets { shares, upload_bytes, .. } = Budgets::within(Some(limit_mib << 20));
             (shares.places(Work::Upload), upload_bytes.map(|bytes| bytes >> 20))
         };
-        assert_eq!([32, 1024, 8192, 1 << 20].map(uploads), [(2, Some(8)), (4, Some(128)), (8, None), (64, None)]);
+        assert_eq!([32, 1024, 8192, 1 << 20].map(uploads), [(2, Some(8)), (4, Some(128)), (8, None), (80, None)]);
     }
 
     #[test]
     fn all_long_texts_together_fit_into_the_limit() {
         let places = |limit_mib: u64| Budgets::within(Some(limit_mib << 20)).shares.places(Work::LongText);
-        assert_eq!([32, 1024, 8192].map(places), [1, 3, 4]);
+        assert_eq!([32, 1024, 8192].map(places), [1, 3, 5]);
     }
 }

@@ -1,15 +1,15 @@
 //! What a caller may do. Routes name a right or a graph, and never look at a role.
 
-use super::access::Caller;
-use super::problem::Problem;
-use beam_client::{GraphSet, SETTINGS_GRAPH, SHAPES_GRAPH, Statement};
+use crate::access::Caller;
+use crate::http::problem::Problem;
+use beam_client::{GraphSet, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_engine::graph_name;
 use beam_wire::database::Grant;
 use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::{ClientRole, DatabaseName, Term};
 
 /// A right that is not about one graph of the caller's choice.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub enum Right {
     /// To learn what depends on the facts of all graphs.
     ReadAll,
@@ -21,6 +21,8 @@ pub enum Right {
     WriteAll,
     ChangeSettings,
     ChangeShapes,
+    /// To store IRIs and language tags that RDF does not allow.
+    KeepOddTerms,
     /// To read earlier versions, and the history.
     ReadPast,
     /// To read a dropped database at the versions before its drop.
@@ -59,6 +61,7 @@ impl Caller {
             }
             Right::ChangeSettings => self.may_write(Some(&graph(SETTINGS_GRAPH))),
             Right::ChangeShapes => self.may_write(Some(&graph(SHAPES_GRAPH))),
+            Right::KeepOddTerms => self.check_role(ClientRole::Admin),
             Right::ReadPast | Right::Monitor if self.is_anonymous() => Err(self.only_reads()),
             Right::ReadPast => Ok(()),
             Right::ReadDropped => self.check_cluster_admin(),
@@ -120,14 +123,6 @@ impl Caller {
         self.check_role(ClientRole::Writer)?;
         self.check_graph("write", self.read.as_ref(), graph)?;
         self.check_graph("write", self.write.as_ref(), graph)
-    }
-
-    /// Makes a statement run within the caller's share of each api node, and with its role.
-    pub fn own(&self, statement: Statement) -> Statement {
-        let Some(token) = &self.token else { return statement };
-        let statement = statement.tenant(token.clone());
-        let statement = if self.federate { statement } else { statement.forbid_federation() };
-        if self.role < ClientRole::Admin { statement.protect_settings() } else { statement }
     }
 
     /// The refusal of whatever an anonymous caller may not do.

@@ -1,11 +1,11 @@
 //! The metrics and the health checks of one node over HTTP. It serves nothing else, and no data.
 
-use super::body::{Request, Response};
-use super::encoding::Coding;
-use super::health::passed;
-use super::problem::Problem;
-use super::server::Server;
-use super::site::{Readers, Site, protect};
+use crate::health::passed;
+use crate::http::body::{Request, Response};
+use crate::http::encoding::Coding;
+use crate::http::problem::Problem;
+use crate::server::Server;
+use crate::site::{Readers, Site, protect};
 use beam_control::telemetry::prometheus::MEDIA_TYPE;
 use beam_wire::Code;
 use beam_wire::env::Env;

@@ -1,10 +1,10 @@
 //! Connections: TCP, TLS, HTTP/1.1 and HTTP/2, and how each of them ends.
 
-use super::body::{Request, Response, Watched};
-use super::connection::{Connection, Connections, FIRST_REQUEST_WITHIN};
-use super::drain::Drain;
-use super::tls::Tls;
-use super::tokens::Credential;
+use crate::drain::Drain;
+use crate::http::body::{Request, Response, Watched};
+use crate::http::connection::{Connection, Connections, FIRST_REQUEST_WITHIN};
+use crate::tls::Tls;
+use crate::tokens::Credential;
 use beam_wire::env::{Env, Task};
 use futures::future::{BoxFuture, FutureExt, NeverError};
 use futures::stream::FuturesUnordered;

@@ -1,5 +1,6 @@
-//! Work of which a gateway does only so much at once, and the share of it that one token gets.
+//! Work of which a gateway does only so much at once, and the shares of it that one database and one token get.
 
+use crate::access::Account;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -10,6 +11,8 @@ pub enum Work {
     Upload,
     /// The read of a whole graph. An api node runs 16 for all gateways together.
     Download,
+    /// The same for a graph with few facts, once the other places are taken. Its terms may still be long.
+    SmallDownload,
     /// A query or an update above 1 MiB. It holds its text several times, and an api node takes no more of the longest from one gateway.
     LongText,
     /// Parsing SPARQL to explain a mistake. The memory of all such parses suffices for four of the largest.
@@ -21,23 +24,24 @@ pub enum Work {
 }
 
 impl Work {
-    const ALL: [Work; 6] = [Work::Upload, Work::Download, Work::LongText, Work::Parse, Work::History, Work::Feed];
+    const ALL: [Work; 7] =
+        [Work::Upload, Work::Download, Work::SmallDownload, Work::LongText, Work::Parse, Work::History, Work::Feed];
 
-    /// How many run at once on a gateway.
+    /// How many run at once on a gateway that has enough memory.
     pub fn in_all(self) -> usize {
         match self {
-            Work::Upload | Work::Download | Work::Parse | Work::History => 64,
-            Work::Feed => 128,
-            Work::LongText => 4,
+            Work::Upload | Work::Download | Work::SmallDownload | Work::Parse | Work::History => 80,
+            Work::Feed => 160,
+            Work::LongText => 5,
         }
     }
 
     /// How many of them one token may run.
-    pub fn for_each_token(self) -> usize {
+    fn for_each_token(self) -> usize {
         match self {
             Work::Upload | Work::Feed => 16,
             Work::Download | Work::History => 4,
-            Work::LongText | Work::Parse => 2,
+            Work::SmallDownload | Work::LongText | Work::Parse => 2,
         }
     }
 
@@ -46,6 +50,7 @@ impl Work {
         match self {
             Work::Upload => "uploads",
             Work::Download => "downloads of graphs",
+            Work::SmallDownload => "further downloads of small graphs",
             Work::LongText => "texts above 1 MiB",
             Work::Parse => "checks of syntax",
             Work::History => "requests about the history",
@@ -54,7 +59,7 @@ impl Work {
     }
 }
 
-/// The places for each kind of work, of a gateway, a token or an address.
+/// The places for each kind of work, of a gateway, a database, a token or an address.
 pub struct Shares {
     places: [usize; Work::ALL.len()],
     free: [Arc<Semaphore>; Work::ALL.len()],
@@ -64,6 +69,16 @@ impl Shares {
     pub fn new(places: impl Fn(Work) -> usize) -> Shares {
         let places = Work::ALL.map(places);
         Shares { places, free: places.map(|count| Arc::new(Semaphore::new(count))) }
+    }
+
+    /// The part of a gateway's places that one database gets. A fifth is left to the others.
+    pub fn for_database(&self) -> Shares {
+        Shares::new(|work| (self.places(work) * 4 / 5).max(1))
+    }
+
+    /// The part of a database's places that one token gets.
+    pub fn for_token(&self) -> Shares {
+        Shares::new(|work| (self.places(work) * 2 / 3).clamp(1, work.for_each_token()))
     }
 
     /// How many places there are.
@@ -77,8 +92,9 @@ impl Shares {
     }
 }
 
-/// Counts work against its caller and its gateway while this exists.
+/// Counts work against its caller, its database and its gateway while this exists.
 pub struct Permit {
-    pub _of_caller: Vec<OwnedSemaphorePermit>,
-    pub _of_gateway: OwnedSemaphorePermit,
+    pub _places: Vec<OwnedSemaphorePermit>,
+    /// Shares last only as long as their accounts.
+    pub _accounts: [Arc<Account>; 2],
 }

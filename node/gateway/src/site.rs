@@ -3,9 +3,9 @@
 //! A browser lets any page send requests to this machine. It names that page in `Origin`, or at least its relation to us in
 //! `Sec-Fetch-Site`. A page whose own DNS name was pointed here counts as ours for the browser, but has that name in `Host`.
 
-use super::body::{Response, empty, header};
-use super::problem::Problem;
-use super::tls::Tls;
+use crate::http::body::{Response, empty, header};
+use crate::http::problem::Problem;
+use crate::tls::Tls;
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, StatusCode, Version};

@@ -47,6 +47,9 @@ pub const COMMON: &[(&str, &str)] = &[
     ("uom", "http://www.opengis.net/def/uom/OGC/1.0/"),
 ];
 
+/// Usual schemes of IRIs without `//`, apart from `urn`. Any other word before a colon is more likely a prefix.
+pub const SCHEMES: [&str; 9] = ["ark", "did", "doi", "file", "info", "mailto", "tag", "tel", "uuid"];
+
 /// Prefixes that are known without a declaration, or with which IRIs are written for people. Names are unique.
 #[derive(Clone, Debug)]
 pub struct Prefixes(Vec<(String, String)>);

@@ -18,6 +18,7 @@ pub use encoding::Encoding;
 pub use labels::FileNumber;
 use labels::Labels;
 use lines::{Lines, SomeLines};
+pub use odd_terms::OddTerms;
 pub use progress::{OtherMembers, Progress};
 pub(crate) use source::Source;
 use std::collections::BTreeMap;
@@ -39,6 +40,7 @@ mod jsonld;
 mod labels;
 pub(crate) mod lines;
 mod nesting;
+mod odd_terms;
 pub mod patch;
 pub(crate) mod plain;
 mod progress;
@@ -118,6 +120,8 @@ pub struct Options {
     pub keeps_labels: bool,
     /// How the file writes the labels that are kept.
     pub label_encoding: LabelEncoding,
+    /// What happens to IRIs and language tags that RDF does not allow.
+    pub odd_terms: OddTerms,
     /// Files that stand for JSON-LD contexts, by the URL of the context.
     pub contexts: BTreeMap<String, PathBuf>,
     /// By URL: a downloaded file, and what its response has said about it. The options above take precedence.

@@ -6,7 +6,7 @@ use super::iri::{GraphUse, IriOption, iri_of};
 use super::report::Report;
 use super::{Output, runtime, size};
 use anyhow::{Context, Result, bail, ensure};
-use beam_client::{Client, Inference, Settings, Statement};
+use beam_client::{Client, Inference, Isolation, Settings, Statement};
 use beam_wire::Position;
 use beam_wire::own::own_statement;
 use serde_json::{Map, Value, json};
@@ -19,6 +19,7 @@ const ALLOW_WARNINGS: &str = "allow-shacl-warnings";
 const SPATIAL_RELATIONS: &str = "spatial-relations";
 /// The value of [`ONTOLOGY_GRAPHS`] while no graph is named.
 const ALL_GRAPHS: &str = "all";
+const ISOLATION: &str = "isolation";
 const QUOTA: &str = "quota";
 const PREFIX: &str = "prefix.";
 
@@ -29,6 +30,7 @@ Keys:
   ontology-graphs       the graphs whose axioms count, with spaces between them, or all; all by default
   allow-shacl-warnings  true: results of sh:Warning and sh:Info refuse no write; false by default
   spatial-relations     true: patterns with geo:sfWithin and the like compare geometries; false by default
+  isolation             serializable, snapshot or read-committed: the level of open transactions that name none
   quota                 the size from which inserts are refused, such as 20GiB; none by default
   prefix.NAME           the namespace of NAME: on the command line, on the web page and in exports";
 
@@ -94,6 +96,7 @@ enum Key {
     OntologyGraphs,
     AllowWarnings,
     SpatialRelations,
+    Isolation,
     Quota,
     Prefix(String),
 }
@@ -150,6 +153,7 @@ fn values(settings: Settings) -> Vec<(Key, Value)> {
         (Key::SpatialRelations, json!(settings.spatial_relations)),
     ]
     .into_iter()
+    .chain(settings.isolation.map(|level| (Key::Isolation, json!(level.name()))))
     .chain(settings.quota_bytes.map(|bytes| (Key::Quota, json!(size::text(bytes)))))
     .chain(prefixes)
     .collect()
@@ -161,6 +165,11 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
         Key::UnionDefaultGraph => client.set_union_default_graph(is_on()?).await?,
         Key::AllowWarnings => client.set_allow_shacl_warnings(is_on()?).await?,
         Key::SpatialRelations => client.set_spatial_relations(is_on()?).await?,
+        Key::Isolation => {
+            let level = Isolation::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
+            let unknown = || format!("{key} is serializable, snapshot or read-committed, not {value:?}");
+            client.set_isolation(level.with_context(unknown)?).await?
+        }
         Key::Quota if value == "none" => client.set_quota(None).await?,
         Key::Quota => client.set_quota(Some(size::parse(value).map_err(anyhow::Error::msg)?)).await?,
         Key::OntologyGraphs => {
@@ -210,6 +219,7 @@ async fn unset(client: &Client, key: &Key, report: Report) -> Result<()> {
             return set(client, key, "false", report).await;
         }
         Key::Inference | Key::Quota => return set(client, key, "none", report).await,
+        Key::Isolation => return set(client, key, Isolation::default().name(), report).await,
         Key::Prefix(name) => name,
     };
     let was_set = client.remove_prefix(name).await?;
@@ -229,10 +239,11 @@ fn key(text: &str) -> Result<Key, String> {
         None if text == ONTOLOGY_GRAPHS => Ok(Key::OntologyGraphs),
         None if text == ALLOW_WARNINGS => Ok(Key::AllowWarnings),
         None if text == SPATIAL_RELATIONS => Ok(Key::SpatialRelations),
+        None if text == ISOLATION => Ok(Key::Isolation),
         None if text == QUOTA => Ok(Key::Quota),
         None => Err(format!(
             "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS}, {SPATIAL_RELATIONS}, \
-             {QUOTA} and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
+             {ISOLATION}, {QUOTA} and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
         )),
     }
 }
@@ -245,6 +256,7 @@ impl fmt::Display for Key {
             Key::OntologyGraphs => f.write_str(ONTOLOGY_GRAPHS),
             Key::AllowWarnings => f.write_str(ALLOW_WARNINGS),
             Key::SpatialRelations => f.write_str(SPATIAL_RELATIONS),
+            Key::Isolation => f.write_str(ISOLATION),
             Key::Quota => f.write_str(QUOTA),
             Key::Prefix(name) => write!(f, "{PREFIX}{name}"),
         }

@@ -9,10 +9,8 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_client::{Client, DEFAULT_GRAPH, Position, Statement, Subset, Term};
 use beam_rdf::history::parse_node;
 use beam_rdf::prefixes::Prefixes;
+use beam_rdf::prefixes::SCHEMES;
 use beam_wire::settings::check_prefix_name;
-
-/// Usual schemes of IRIs without `//`. Any other word before a colon is more likely a mistyped prefix.
-const SCHEMES: [&str; 9] = ["ark", "did", "doi", "file", "info", "mailto", "tag", "tel", "uuid"];
 
 /// The value of an option, as far as it can be read without a database.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,6 +14,7 @@ use super::connect::Connection;
 use super::database::{DatabaseArg, DatabaseConnection};
 use super::iri::{GraphUse, IriOption, iri_of};
 use super::logging::note;
+use super::odd_terms::OddTermsArg;
 use super::plural::count;
 use super::report::Report;
 use super::shapes;
@@ -73,6 +74,8 @@ pub struct Args {
     /// The file for that list; by default a new beam-skipped.txt
     #[arg(long, value_name = "FILE", requires = "skip_invalid")]
     skipped: Option<PathBuf>,
+    #[command(flatten)]
+    odd_terms: OddTermsArg,
     /// Make the graph of --graph, or the default graph, what the files say, in one transaction
     #[arg(long, conflicts_with = "restart")]
     replace: bool,
@@ -191,6 +194,7 @@ pub async fn load_files(client: &Client, connection: &Connection, paths: &[PathB
         context: Vec::new(),
         skip_invalid: false,
         skipped: None,
+        odd_terms: OddTermsArg::default(),
         replace: false,
         blank_nodes: None,
         keep_labels: false,
@@ -249,6 +253,7 @@ fn options(args: &Args) -> Result<Options> {
         format,
         encoding: encoding.transpose()?,
         contexts,
+        odd_terms: args.odd_terms.get(),
         keeps_labels: args.keep_labels || args.blank_nodes.is_some(),
         label_encoding: match args.blank_nodes {
             Some(BlankNodes::Jena) => LabelEncoding::Jena,

@@ -38,6 +38,7 @@ mod log;
 mod logging;
 mod man;
 mod node;
+mod odd_terms;
 mod past;
 mod patch;
 mod plan;

@@ -59,6 +59,8 @@ pub struct Args {
     /// The file for that list; by default a new beam-skipped.txt
     #[arg(long, value_name = "FILE", requires = "skip_invalid")]
     skipped: Option<PathBuf>,
+    #[command(flatten)]
+    odd_terms: super::odd_terms::OddTermsArg,
     /// The token for the URL of the source. Other users of this machine can see an option, but not the variable
     #[arg(long, env = "BEAM_SOURCE_TOKEN", hide_env_values = true, value_name = "TOKEN", allow_hyphen_values = true)]
     source_token: Option<String>,
@@ -105,7 +107,8 @@ pub fn run(args: Args, gateway: Option<remote::Target>) -> Result<()> {
     let input = input(&args)?;
     let limit = args.connection.cluster.limit();
     match gateway {
-        Some(gateway) => gateway.run(limit, async |gateway| apply(&args, input, Target::Gateway(gateway)).await),
+        Some(gateway) => gateway
+            .run(limit, async |gateway| apply(&args, input, Target::Gateway(gateway, args.odd_terms.get())).await),
         None => runtime()?.block_on(
             args.connection.with_client(async |client| apply(&args, input, Target::Nodes(client, limit)).await),
         ),
@@ -153,7 +156,8 @@ fn at_end(args: &Args) -> AtEnd {
 }
 
 async fn apply(args: &Args, input: Input, target: Target<'_>) -> Result<()> {
-    let checks = invalid::checks(args.skip_invalid.then(|| Skipped::new(args.skipped.clone(), Path::new(""))));
+    let skipped = args.skip_invalid.then(|| Skipped::new(args.skipped.clone(), Path::new("")));
+    let checks = invalid::checks(skipped, args.odd_terms.get());
     let (applied, otherwise) = match input {
         Input::File(reader) => (apply_one(*reader, checks, &target, args.report).await?, "the patch has no changes"),
         Input::Download(server) => {

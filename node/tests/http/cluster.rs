@@ -119,6 +119,14 @@ impl Home {
         Server::start(&mut self.command("dev --http 127.0.0.1:0")).serving()
     }
 
+    /// `beam serve` with the tokens that exist, once it serves this one.
+    pub fn serve_for(&self, token: &str, arguments: &str) -> Server {
+        let line = format!("serve --listen 127.0.0.1:0 --tokens tokens.json {arguments}");
+        let beam = Server::start(&mut self.command(&line));
+        becomes(200, || beam.query("ASK {}").bearer_auth(token).reply().status);
+        beam
+    }
+
     /// `beam http` for that cluster.
     pub fn gateway(&self, arguments: &str) -> Server {
         Server::start(&mut self.command(&format!("http --listen 127.0.0.1:0 {arguments}")))
@@ -191,12 +199,45 @@ impl Server {
         self.post("/sparql", "application/sparql-update", text)
     }
 
+    /// Begins a transaction of the RDF4J protocol. `parameters` is a query string.
+    pub fn begin<'a>(&'a self, token: &'a str, parameters: &str) -> Transaction<'a> {
+        let begin = self.request(Method::POST, &format!("/repositories/default/transactions?{parameters}"));
+        let url = begin.bearer_auth(token).expect(201).header("location").to_owned();
+        Transaction { beam: self, token, path: url[url.find("/repositories").unwrap()..].to_owned() }
+    }
+
     /// The sum of the samples whose lines have all of these parts.
     pub fn metric(&self, parts: &[&str]) -> f64 {
         let text = self.get("/metrics").expect(200).text();
         let samples =
             text.lines().filter(|line| !line.starts_with('#') && parts.iter().all(|part| line.contains(part)));
         samples.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
+    }
+}
+
+/// An open transaction.
+pub struct Transaction<'a> {
+    beam: &'a Server,
+    pub token: &'a str,
+    path: String,
+}
+
+impl Transaction<'_> {
+    pub fn step(&self, action: &str) -> RequestBuilder {
+        self.beam.request(Method::PUT, &format!("{}?action={action}", self.path)).bearer_auth(self.token)
+    }
+
+    pub fn query(&self, text: &str) -> RequestBuilder {
+        self.step("QUERY").header("content-type", "application/sparql-query").body(text.to_owned())
+    }
+
+    pub fn update(&self, text: &str) -> RequestBuilder {
+        self.step("UPDATE").header("content-type", "application/sparql-update").body(text.to_owned())
+    }
+
+    /// The status of its commit.
+    pub fn commit(&self) -> u16 {
+        self.step("COMMIT").reply().status
     }
 }
 

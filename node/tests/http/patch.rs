@@ -276,9 +276,11 @@ fn invalid_rows_are_skipped_on_request_and_stored_ones_are_copied(site: &Site) {
     site.append("invalid/log", "TX .\nD ex:s ex:p 5 .\nTC .\n");
     assert_eq!(site.json(command)["deletes"], 1);
 
-    patch(&site.beam, "/db/files/patch", "TX .\n# transaction 1.2\nA <x:%> <x:p> 7 .\nTC .\n").expect(204);
+    patch(&site.beam, "/db/files/patch?odd-terms=keep", "TX .\nA <x:%> <x:p> 7 .\nTC .\n").expect(204);
     site.database("odd");
-    site.home.run(&format!("patch --database odd --url {0} {0}/db/files/changes", site.beam.url)).unwrap();
+    site.home
+        .run(&format!("patch --database odd --odd-terms keep --url {0} {0}/db/files/changes", site.beam.url))
+        .unwrap();
     assert_eq!(site.objects("odd"), "4 7");
     site.home.run("export --database odd odd.nq").unwrap();
     site.home.run("load --database odd --blank-nodes keep --compare --skip-invalid odd.nq").unwrap();

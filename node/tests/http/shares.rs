@@ -14,6 +14,8 @@ fn one_token_leaves_room_for_the_others() {
     let text = "x".repeat(200_000);
     all.update(&format!("INSERT {{ GRAPH <urn:large> {{ ?s ?p '{text}' }} }} WHERE {{ ?s ?p ?n FILTER(?n < 100) }}"))
         .expect(204);
+    all.update(&format!("INSERT {{ GRAPH <urn:many> {{ ?s ?p '{text}' }} }} WHERE {{ ?s ?p ?n FILTER(?n < 300) }}"))
+        .expect(204);
     let send = |token: &str, target: &str, rest: &str| {
         beam.send(&format!("{target} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {token}\r\n{rest}"))
     };
@@ -27,8 +29,13 @@ fn one_token_leaves_room_for_the_others() {
     drop(uploads);
 
     let downloads = many(20, download, "\r\n");
-    becomes(429, || as_greedy(beam.get("/store?graph=urn:small&timeout=0.3")));
-    beam.get("/store?graph=urn:small").bearer_auth(&other).expect(200);
+    becomes(429, || as_greedy(beam.get("/store?default&timeout=0.3")));
+    beam.get("/store?graph=urn:large&format=nt").bearer_auth(&other).expect(200);
+    drop(downloads);
+
+    let downloads = many(20, "GET /store?graph=urn:many&format=nt", "\r\n");
+    becomes(429, || as_greedy(beam.get("/store?default&timeout=0.3")));
+    becomes(200, || as_greedy(beam.get("/store?graph=urn:small&timeout=0.3")));
     drop(downloads);
 
     let body = format!("Content-Type: application/sparql-query\r\nContent-Length: {}\r\n\r\n{ENDLESS}", ENDLESS.len());

@@ -159,6 +159,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ViewDatabases => call::<beam_wire::message::database::ViewDatabases>,
         Kind::ApiDatabases => call::<beam_wire::message::database::ApiDatabases>,
         Kind::ApiChangeDatabase => call::<beam_wire::message::database::ApiChangeDatabase>,
+        Kind::ApiTransactions => call::<beam_wire::message::open::ApiTransactions>,
         Kind::ApiBegin => call::<beam_wire::message::open::ApiBegin>,
         Kind::ApiStep => call::<beam_wire::message::open::ApiStep>,
         Kind::ApiKeepAlive => call::<beam_wire::message::open::ApiKeepAlive>,

@@ -3,8 +3,8 @@
 #![no_main]
 
 use beam_fuzz::Limits;
-use beam_rdf::read::Allowance;
-use beam_rdf::read::patch::{Block, CHECKED, Changes, Mark, PatchReader};
+use beam_rdf::read::patch::{Block, Changes, Checks, Mark, PatchReader};
+use beam_rdf::read::{Allowance, OddTerms};
 use beam_rdf::write::patch::PatchWriter;
 use beam_wire::Term;
 use beam_wire::message::api::FactChange;
@@ -42,12 +42,13 @@ fn net(changes: Changes) -> Vec<FactChange> {
 fn what_is_written_is_read_again(rows: &[FactChange]) {
     let mut patch = PatchWriter::default();
     patch.begin();
-    patch.comment(CHECKED);
     rows.iter().for_each(|row| patch.row(row));
     patch.commit();
 
     let mut changes = Changes::new(MEMORY_BYTES);
-    PatchReader::resume(Cursor::new(patch.text), "written", Mark::default()).read_all(&mut changes).unwrap();
+    let checks = Checks { odd_terms: OddTerms::Keep, ..Checks::default() };
+    let reader = PatchReader::resume(Cursor::new(patch.text), "written", Mark::default());
+    reader.with_checks(checks).read_all(&mut changes).unwrap();
     assert_eq!(net(changes), rows);
 }
 

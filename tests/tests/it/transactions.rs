@@ -22,7 +22,7 @@ fn number(n: i64) -> Term {
 
 /// Runs transactions on two accounts that no other client uses; counts transactions and conflicts.
 async fn alone(env: Env, client: Client, client_number: usize, end: tokio::time::Instant, counts: Arc<[AtomicU64; 2]>) {
-    let accounts = [0, 1].map(|n| format!("account:{client_number}:{n}"));
+    let accounts = [0, 1].map(|n| format!("account:{client_number}-{n}"));
     let mut turn = 0;
     while env.now() < end {
         turn += 1;

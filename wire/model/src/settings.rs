@@ -46,6 +46,10 @@ pub fn quota_of(value: &Term) -> Option<u64> {
     lexical.parse().ok()
 }
 
+/// The predicate of the setting whose value is the name of the [`Isolation`] of open transactions that name none.
+#[doc(hidden)]
+pub const ISOLATION: &str = "urn:beam:isolation";
+
 /// Names the union of all named graphs, as in Apache Jena.
 pub const UNION_GRAPH: &str = "urn:x-arq:UnionGraph";
 
@@ -152,6 +156,51 @@ impl Inference {
     /// The level that a value of the setting names.
     pub fn of_value(value: TermId) -> Inference {
         Inference::ALL.into_iter().find(|level| TermId::of(&Term::string(level.name())) == value).unwrap_or_default()
+    }
+}
+
+/// What the commit of an open transaction checks. At every level, all steps read one version, and the shapes hold.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[non_exhaustive]
+pub enum Isolation {
+    /// The commit has a conflict if another transaction has changed what its queries or its updates have read.
+    #[default]
+    Serializable,
+    /// Only the reads of its updates count.
+    Snapshot,
+    /// The same, and after a conflict its updates run again at the latest version, unless a query has seen their changes.
+    ReadCommitted,
+}
+
+impl Isolation {
+    /// All levels, the strongest first. If the settings have several, that one counts.
+    pub const ALL: [Isolation; 3] = [Isolation::Serializable, Isolation::Snapshot, Isolation::ReadCommitted];
+
+    /// Its name on the command line and in the settings.
+    pub fn name(self) -> &'static str {
+        match self {
+            Isolation::Serializable => "serializable",
+            Isolation::Snapshot => "snapshot",
+            Isolation::ReadCommitted => "read-committed",
+        }
+    }
+
+    /// The level that a value of the setting names.
+    #[doc(hidden)]
+    pub fn of_value(value: TermId) -> Isolation {
+        Isolation::ALL.into_iter().find(|level| TermId::of(&Term::string(level.name())) == value).unwrap_or_default()
+    }
+
+    /// The pattern of the setting.
+    #[doc(hidden)]
+    pub fn pattern() -> Pattern {
+        let (subject, predicate) = (RESERVED.settings, TermId::of(&Term::Iri(ISOLATION.into())));
+        Pattern {
+            subject: Some(subject),
+            predicate: Some(predicate),
+            object: None,
+            graph: GraphPattern::Named(subject),
+        }
     }
 }
 

@@ -169,6 +169,7 @@ mod tests {
         NodeVitals     - - A  - - a
         ApiVitals      - - -  r w a
         ApiReady       - - -  r w a
+        ApiTransactions - - - r w a
         ApiEvaluate    - - -  r w a
         ApiPlan        - - -  r w a
         ApiModify      - - -  - w a

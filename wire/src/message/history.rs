@@ -65,8 +65,14 @@ impl Subset {
         self.graph.as_ref().filter(|graph| **graph != every_graph())
     }
 
-    /// Whether a revert by an admin's client undoes settings and shapes among these facts. A client that acts for a
-    /// user must ask for that, by naming their graph or by [`Subset::with_settings`], because the user may be no admin.
+    /// Whether it is the result of [`Subset::with_settings`] for all graphs.
+    #[doc(hidden)]
+    pub fn has_every_graph(&self) -> bool {
+        self.graph == Some(every_graph())
+    }
+
+    /// Whether a revert by an admin's client selects the settings and the shapes among these facts. A client that acts for a
+    /// user must ask for that, by naming their graph or by [`Subset::with_settings`].
     #[doc(hidden)]
     pub fn reverts_settings(&self, user: Option<&Name>) -> bool {
         user.is_none() || self.graph.is_some()

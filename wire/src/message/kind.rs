@@ -220,6 +220,7 @@ kinds! {
     ApiRollback      = 212, 4, Api(Admission::Own),     [],               Some(Reader);
     ApiVitals        = 218, 5, Api(Admission::Status),  [],               Some(Reader);
     ApiReady         = 219, 5, Api(Admission::Version), [],               Some(Reader);
+    ApiTransactions  = 220, 5, Api(Admission::Status),  [],               Some(Reader);
 
     LogAppend        =  16, 1, Translated,              [Log, Api],       Some(Admin);
     LogRead          =  17, 1, Translated,              [View, Api],      Some(Admin);

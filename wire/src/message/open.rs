@@ -3,7 +3,7 @@
 //! An open transaction lives in the memory of the api node that has begun it, so its steps go to that node. Its queries are
 //! [`ApiEvaluate`](super::request::ApiEvaluate) with the option `open`.
 
-use super::request::UpdateOptions;
+use super::request::{BeginOptions, CommitOptions, UpdateOptions};
 use crate::{CallError, Code, DatabaseName, Epoch, LogIndex, Name, Term, TransactionId, Version, codec};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,9 @@ use std::time::Duration;
 
 /// An open transaction is rolled back after this time without a call.
 pub const IDLE_MAX: Duration = Duration::from_secs(60);
+
+/// An open transaction is rolled back so long after its beginning. That is twice the default time of an upload.
+pub const LIFE_MAX: Duration = Duration::from_secs(2 * 3600);
 
 /// Names an open transaction. Its text is safe in the path of a URL. It has a secret, so it does not belong into logs.
 ///
@@ -101,9 +104,10 @@ impl Opened {
 /// The error for a call about a transaction that is not open.
 pub fn not_open() -> CallError {
     let message = format!(
-        "the transaction is not open: it has ended, a step of it has failed, it was idle for {} s, or its api node has restarted. \
-         Begin a new transaction",
-        IDLE_MAX.as_secs()
+        "the transaction is not open: it has ended, a step of it has failed, it was idle for {} s or open for {} hours, it was \
+         cancelled, or its api node has restarted. Begin a new transaction",
+        IDLE_MAX.as_secs(),
+        LIFE_MAX.as_secs() / 3600
     );
     CallError::never(Code::NoTransaction, message)
 }
@@ -113,9 +117,10 @@ pub fn not_open() -> CallError {
 pub struct ApiBegin {
     /// The user for whom the client acts. Only this user can use the transaction.
     pub user: Option<Name>,
+    /// Its options.
+    #[serde(skip)]
+    pub options: BeginOptions,
 }
-
-call!(ApiBegin -> TransactionKey);
 
 /// Adds changes to an open transaction. If the call fails or is cancelled, the transaction is rolled back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -196,9 +201,10 @@ pub struct ApiCommit {
     pub transaction: Opened,
     /// Whether the user may write now. If not, a transaction with changes is refused, and nothing is appended to the log.
     pub may_write: bool,
+    /// Its options.
+    #[serde(skip)]
+    pub options: CommitOptions,
 }
-
-call!(ApiCommit -> Version);
 
 /// Discards an open transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -208,6 +214,35 @@ pub struct ApiRollback {
 }
 
 call!(ApiRollback -> ());
+
+/// Lists the open transactions of an api node, one in each reply. An admin of all databases gets all of them, and any other client
+/// those that it has begun.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiTransactions {
+    /// Only those of this user.
+    pub user: Option<Name>,
+    /// Rolls back the transaction with this id, and lists only that one.
+    pub cancel: Option<u64>,
+}
+
+/// An open transaction in a list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenRecord {
+    /// Names it for a cancellation. It does not reveal the key.
+    pub id: u64,
+    /// The client that has begun it.
+    pub client: Name,
+    /// The user for whom that client acts.
+    pub user: Option<Name>,
+    /// Its database.
+    pub database: DatabaseName,
+    /// The time since its beginning.
+    pub time: Duration,
+    /// The memory of its changes after its last step.
+    pub memory_bytes: u64,
+}
+
+call!(ApiTransactions -> OpenRecord);
 
 #[cfg(test)]
 mod tests {

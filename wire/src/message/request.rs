@@ -7,12 +7,13 @@ use super::fragment::{FragmentOptions, FragmentRows};
 use super::history::{ApiDifference, ApiRevert, DifferenceReply, RevertReply};
 use super::loads::LoadId;
 use super::log::Place;
-use super::open::{ApiStep, EditsPiece, Opened, StepReply};
+use super::open::{ApiBegin, ApiCommit, ApiStep, EditsPiece, Opened, StepReply, TransactionKey};
 use super::query::{AdjacencyLists, Piece, QueryPlan, ResultChunk, Traversal, Wanted};
 use super::scope::{GraphSet, Scope};
 use super::tagged::{Tagged, calls_with_options, options};
 use super::view::TermsChunk;
 use super::{Call, Kind};
+use crate::settings::Isolation;
 use crate::{LogIndex, Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -24,7 +25,9 @@ calls_with_options! {
     ApiStep: ApiStep + UpdateOptions, items EditsPiece -> StepReply;
     ApiTransact: TransactRequest + TransactOptions -> TransactReply;
     ApiDifference: DifferenceRequest + ChangesOptions -> DifferenceReply;
-    ApiRevert: RevertRequest + ChangesOptions -> RevertReply;
+    ApiBegin: ApiBegin + BeginOptions -> TransactionKey;
+    ApiCommit: ApiCommit + CommitOptions -> Version;
+    ApiRevert: RevertRequest + RevertOptions -> RevertReply;
     ApiWatchFrom: WatchRequest + WatchOptions -> Watched;
     ViewEvaluate: ViewEvaluate + QueryOptions -> ResultChunk;
     ViewPartial: FragmentRequest + PartialOptions -> FragmentReply;
@@ -281,6 +284,34 @@ pub struct DifferenceRequest {
     pub options: ChangesOptions,
 }
 
+options! {
+    /// The options of a revert.
+    pub struct RevertOptions {
+        /// Undoes only the changes that the transactions of this load have made.
+        1 required load: Option<LoadId>,
+        /// Its user may change shapes, if the client may.
+        2 ignorable is_user_admin: bool,
+    }
+}
+
+options! {
+    /// The options of an open transaction.
+    pub struct BeginOptions {
+        /// None for the setting of the database. A node that does not know it makes the transaction serializable.
+        1 ignorable isolation: Option<Isolation>,
+    }
+}
+
+options! {
+    /// The rights of a user at the commit of an open transaction. Its steps must be within them, too.
+    pub struct CommitOptions {
+        /// The graphs that may be read and written.
+        1 ignorable scope: Scope,
+        /// The settings and the shapes may not be written.
+        2 ignorable protects_settings: bool,
+    }
+}
+
 /// Plans a revert, or commits it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevertRequest {
@@ -288,7 +319,7 @@ pub struct RevertRequest {
     pub revert: ApiRevert,
     /// Its options.
     #[serde(skip)]
-    pub options: ChangesOptions,
+    pub options: RevertOptions,
 }
 
 options! {

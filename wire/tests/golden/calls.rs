@@ -387,6 +387,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ViewDatabases => names::<beam_wire::message::database::ViewDatabases>(kind),
         Kind::ApiDatabases => names::<beam_wire::message::database::ApiDatabases>(kind),
         Kind::ApiChangeDatabase => names::<beam_wire::message::database::ApiChangeDatabase>(kind),
+        Kind::ApiTransactions => names::<beam_wire::message::open::ApiTransactions>(kind),
         Kind::ApiBegin => names::<beam_wire::message::open::ApiBegin>(kind),
         Kind::ApiStep => names::<beam_wire::message::open::ApiStep>(kind),
         Kind::ApiKeepAlive => names::<beam_wire::message::open::ApiKeepAlive>(kind),

@@ -3,8 +3,12 @@
 use super::values::version;
 use super::{Samples, hex};
 use beam_wire::message::open::*;
-use beam_wire::message::request::{ApiEvaluate, QueryBody, QueryOptions, TemplateGraphs, UpdateOptions};
+use beam_wire::message::request::{
+    ApiEvaluate, BeginOptions, CommitOptions, QueryBody, QueryOptions, TemplateGraphs, UpdateOptions,
+};
+use beam_wire::message::scope::Scope;
 use beam_wire::message::tagged::Encoded;
+use beam_wire::settings::Isolation;
 use beam_wire::{Position, Term};
 
 pub fn add(samples: &mut Samples) {
@@ -13,9 +17,22 @@ pub fn add(samples: &mut Samples) {
     samples.text("TransactionKey", "text", key.to_string());
     samples.text("TransactionKey", "id", format!("{:032x}", transaction.id(&Default::default()).random));
     samples.add("one", key);
-    samples.add("one", ApiBegin { user: transaction.user.clone() });
+    samples.add("one", ApiBegin { user: transaction.user.clone(), options: BeginOptions::default() });
+    let begin = ApiBegin { user: None, options: BeginOptions { isolation: Some(Isolation::ReadCommitted) } };
+    samples.text("ApiBegin", "isolation", hex(&Encoded::of(&begin).bytes()));
+    samples.add("serializable", Isolation::Serializable);
+    samples.add("snapshot", Isolation::Snapshot);
+    samples.add("read_committed", Isolation::ReadCommitted);
     samples.add("one", ApiKeepAlive { transaction: transaction.clone() });
-    samples.add("one", ApiCommit { transaction: transaction.clone(), may_write: true });
+    let commit = ApiCommit { transaction: transaction.clone(), may_write: true, options: CommitOptions::default() };
+    samples.add("one", commit.clone());
+    let scope = Scope { write: Some(Default::default()), ..Scope::default() };
+    let commit = ApiCommit { options: CommitOptions { scope, protects_settings: true }, ..commit };
+    samples.text("ApiCommit", "rights", hex(&Encoded::of(&commit).bytes()));
+    samples.add("one", ApiTransactions { user: transaction.user.clone(), cancel: Some(300) });
+    let (client, user, database) = ("app".parse().unwrap(), transaction.user.clone(), Default::default());
+    let time = std::time::Duration::from_millis(1500);
+    samples.add("one", OpenRecord { id: 300, client, user, database, time, memory_bytes: 7 });
     samples.add("one", ApiRollback { transaction: transaction.clone() });
 
     let term = || Term::Iri("urn:a".into());

@@ -10,7 +10,7 @@ use beam_wire::message::loads::*;
 use beam_wire::message::log::Place;
 use beam_wire::message::log::{LogClock, LogStamps, Stamps};
 use beam_wire::message::request::{
-    CatchUp, ChangesOptions, DifferenceRequest, RevertRequest, WatchOptions, WatchRequest,
+    CatchUp, ChangesOptions, DifferenceRequest, RevertOptions, RevertRequest, WatchOptions, WatchRequest,
 };
 use beam_wire::message::scope::GraphSet;
 use beam_wire::message::view::*;
@@ -103,7 +103,8 @@ fn of_loads(samples: &mut Samples) {
 
     let options = ChangesOptions { load: Some(id) };
     let difference = ApiDifference { after, until, subset: Subset::default() };
-    request(samples, DifferenceRequest { difference, options: options.clone() });
+    request(samples, DifferenceRequest { difference, options });
+    let options = RevertOptions { load: Some(id), is_user_admin: false };
     let revert = Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
     request(samples, RevertRequest { revert: ApiRevert { revert, id: None, user: None }, options });
 

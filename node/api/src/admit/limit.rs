@@ -1,6 +1,7 @@
 //! A bound on the calls of one kind that run at once.
 
 use beam_wire::{CallError, Code};
+use std::sync::Arc;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// A bound on the calls of one kind that run at once.
@@ -9,6 +10,23 @@ pub struct Limit {
     max: usize,
     calls: &'static str,
     retry_after_ms: u32,
+}
+
+/// The part of a node's [`Limit`] that one database may take.
+pub struct DatabaseLimit {
+    own: Limit,
+    of_node: Arc<Limit>,
+}
+
+impl DatabaseLimit {
+    pub fn of(of_node: &Arc<Limit>, own: Limit) -> DatabaseLimit {
+        DatabaseLimit { own, of_node: of_node.clone() }
+    }
+
+    /// As [`Limit::enter`].
+    pub fn enter(&self) -> Result<[SemaphorePermit<'_>; 2], CallError> {
+        Ok([self.own.enter()?, self.of_node.enter()?])
+    }
 }
 
 impl Limit {

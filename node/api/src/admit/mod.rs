@@ -9,7 +9,7 @@ mod tenants;
 #[cfg(test)]
 mod tests;
 
-pub use limit::Limit;
+pub use limit::{DatabaseLimit, Limit};
 pub(crate) use tenants::{Turn, Turns};
 
 use crate::version::resolve::reason_by;

@@ -95,6 +95,7 @@ impl Common {
             readings: Default::default(),
         });
         let writes = Arc::new(Writes::new(env, versions.clone(), settings.clone(), self.writes.clone()));
+        let graph_limit = Arc::new(graph::limit_within(&self.graph_limit));
         Database {
             queries: query::Queries {
                 env: env.clone(),
@@ -103,6 +104,7 @@ impl Common {
                 requests: requests.clone(),
                 settings: settings.clone(),
                 registry: self.registry.clone(),
+                format: writes.format.clone(),
             },
             updates: update::Updates {
                 env: env.clone(),
@@ -126,15 +128,16 @@ impl Common {
                 env: env.clone(),
                 versions: versions.clone(),
                 sources: sources.clone(),
-                limit: self.graph_limit.clone(),
+                limit: graph_limit.clone(),
+                small_limit: graph::small_limit(),
             },
             watches: watch::Watches {
                 env: env.clone(),
                 versions: versions.clone(),
                 log: log.clone(),
                 sources: sources.clone(),
-                limit: self.watch_limit.clone(),
-                graph_limit: self.graph_limit.clone(),
+                limit: watch::limit_within(&self.watch_limit),
+                graph_limit,
             },
             writes,
             sources,

@@ -58,8 +58,6 @@ impl Past {
         let _admitted = self.limit.enter()?;
         let ApiRevert { revert, id, .. } = call.request.revert.clone();
         let load = call.request.options.load;
-        let is_user_admin = sender.is_admin && revert.subset.reverts_settings(sender.writer.user.as_ref());
-        let sender = &Sender { is_user_admin, ..sender.clone() };
         let mut undone = Undone::of(self, &revert, sender, deadline).await?;
         let on_conflict = revert.on_conflict;
         self.writes.format.check_takes_bulks().await?;

@@ -7,7 +7,7 @@
 
 use super::loads::Chosen;
 use super::{IDLE_MAX, Past};
-use crate::write::Sender;
+use crate::write::{Privilege, Sender};
 use beam_engine::QueryError;
 use beam_fanout::past::ChangePages;
 use beam_wire::message::api::FactChange;
@@ -34,7 +34,8 @@ pub(super) struct Undone {
 impl Undone {
     pub async fn of(past: &Past, revert: &Revert, sender: &Sender, deadline: Instant) -> Result<Undone, CallError> {
         let mut span = past.span(revert.after, revert.until, &revert.subset, deadline).await?;
-        let includes_system = sender.is_user_admin;
+        let selects_system = revert.subset.reverts_settings(sender.writer.user.as_ref());
+        let includes_system = selects_system && sender.privilege > Privilege::Data;
         let mut spared = HashSet::from_iter((0..=u8::MAX).map(|shelf| TermId::of(&Receipt::predicate(shelf))));
 
         match (span.graphs, includes_system) {

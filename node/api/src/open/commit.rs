@@ -1,7 +1,7 @@
 //! The route of open transactions into the pipeline of all writes, and the answer to a commit that is repeated.
 //!
-//! After a conflict, a transaction whose client has seen no result is planned again at the latest version. Any other conflict is for the
-//! client to resolve.
+//! After a conflict, a transaction whose client has seen no result is planned again at the latest version. So is one at the level
+//! read committed, unless its client has seen the changes of an update. Any other conflict is for the client to resolve.
 //!
 //! A node that does not hold the transaction cannot know whether a commit is still on its way to the log. So it searches the log, and
 //! aborts the transaction if it finds none. A commit that arrives after the abort is a duplicate of it, and fails.
@@ -10,11 +10,14 @@ use super::step::{Kept, KeptStep, Progress, Writer};
 use super::{Transaction, Transactions, lock};
 use crate::database::{Databases, Wanted};
 use crate::update::{Facts, Planner, refusal};
-use crate::write::{AwaitVerdict, Order, Parts, Plan, PlannedWrite, Replan, Route, Sender, Writes};
+use crate::write::{AwaitVerdict, Order, Parts, Plan, PlannedWrite, Privilege, Replan, Route, Sender, Writes};
+use beam_engine::{BATCH_MAX, Rights, Source};
 use beam_fanout::exposure::Origin;
 use beam_wire::command::Verdict;
 use beam_wire::message::api::CommittedReply;
 use beam_wire::message::open::{ApiCommit, Opened, not_open};
+use beam_wire::message::request::CommitOptions;
+use beam_wire::settings::Isolation;
 use beam_wire::shacl::Violation;
 use beam_wire::{CallError, ClientRole, Code, DatabaseName, Identity, TransactionId, Version};
 use futures::future::BoxFuture;
@@ -26,7 +29,7 @@ impl Transactions {
         &self,
         databases: &Databases,
         wanted: &Wanted,
-        ApiCommit { transaction: opened, may_write }: &ApiCommit,
+        ApiCommit { transaction: opened, may_write, options }: &ApiCommit,
         client: &Identity,
         origin: Origin,
     ) -> Result<Version, CallError> {
@@ -41,7 +44,7 @@ impl Transactions {
                     return Err(CallError::never(Code::Denied, message));
                 }
                 return transaction
-                    .commit(progress, &origin)
+                    .commit(progress, options, &origin)
                     .await
                     .map_err(|error| transaction.database.with_name(error));
             }
@@ -49,26 +52,36 @@ impl Transactions {
         if !may_write {
             return Err(not_open());
         }
-        let sender = Sender::new(client, opened.user.clone());
+        let sender = Sender::of_empty(client, opened.user.clone());
         Box::pin(settle(databases, wanted, opened, &sender, origin.deadline)).await
     }
 }
 
 impl Transaction {
-    async fn commit(&self, mut progress: Progress, origin: &Origin) -> Result<Version, CallError> {
-        let Some(writer) = progress.writer.clone() else { return Ok(progress.read.unwrap_or(self.began)) };
-        let seen = lock(&self.queried).reads();
-        seen.iter().for_each(|reads| progress.draft.add_reads(reads));
+    async fn commit(
+        &self,
+        mut progress: Progress,
+        rights: &CommitOptions,
+        origin: &Origin,
+    ) -> Result<Version, CallError> {
+        let Some(mut writer) = progress.writer.clone() else { return Ok(progress.read.unwrap_or(self.began)) };
+        if rights.protects_settings {
+            writer.sender.privilege = Privilege::Data;
+        }
+        let rights = &Rights::of(&rights.scope)?;
+        check_rights(&progress, rights)?;
+        let may_replan = self.isolate(&mut progress, origin.deadline).await?;
 
         let (steps, _held) = match std::mem::replace(&mut progress.kept, Kept::Nothing) {
-            Kept::All { steps, held, .. } if seen.is_none() => (Some(steps), held),
+            Kept::All { steps, held, .. } if may_replan => (Some(steps), held),
             _ => (None, None),
         };
         let replan = if steps.is_some() { Replan::UntilDeadline } else { Replan::Never };
         // Only the verdict shows whether an abort has come first.
         let order = Order { sender: &writer.sender, wait: AwaitVerdict::Always, replan, deadline: origin.deadline };
         let steps = steps.unwrap_or_default();
-        let mut route = Committing { transaction: self, first: Some(progress), steps: &steps, writer: &writer, origin };
+        let first = Some(progress);
+        let mut route = Committing { transaction: self, first, steps: &steps, writer: &writer, rights, origin };
 
         let writes = &self.database.writes;
         let written = writes.commit(&mut route, order).await.map_err(|error| match Violation::of(&error) {
@@ -80,6 +93,35 @@ impl Transaction {
         }
         search(writes, self.id, &self.database.sources.database.name, origin.deadline).await?.1.ok_or_else(not_open)
     }
+
+    /// Adds what the queries have read to the read set, if the level asks for that. Returns whether the steps may be planned again.
+    async fn isolate(&self, progress: &mut Progress, deadline: Instant) -> Result<bool, CallError> {
+        let Some(seen) = lock(&self.queried).reads() else { return Ok(true) };
+        let isolation = match self.isolation {
+            Some(isolation) => isolation,
+            None => {
+                let source = self.database.sources.at(progress.read.unwrap_or(self.began), deadline);
+                let found = source.lookup(vec![Isolation::pattern()], BATCH_MAX).await.map_err(CallError::unwritten)?;
+                found.facts.iter().map(|fact| Isolation::of_value(fact.object)).min().unwrap_or_default()
+            }
+        };
+        match isolation {
+            Isolation::ReadCommitted => Ok(!lock(&self.queried).has_seen_updates),
+            Isolation::Snapshot => Ok(false),
+            _ => {
+                progress.draft.add_reads(&seen);
+                Ok(false)
+            }
+        }
+    }
+}
+
+fn check_rights(progress: &Progress, rights: &Rights) -> Result<(), CallError> {
+    if progress.draft.is_within(rights) {
+        return Ok(());
+    }
+    let message = "permission denied: the transaction has used graphs on which its user no longer has those rights. It is rolled back";
+    Err(CallError::never(Code::Denied, message))
 }
 
 /// One transaction on its way through the pipeline.
@@ -89,6 +131,8 @@ struct Committing<'a> {
     first: Option<Progress>,
     steps: &'a [KeptStep],
     writer: &'a Writer,
+    /// Those of its user at the commit.
+    rights: &'a Rights,
     origin: &'a Origin,
 }
 
@@ -110,10 +154,11 @@ impl Committing<'_> {
         for step in self.steps {
             self.transaction.plan_step(&mut progress, step, self.origin).await?;
         }
+        check_rights(&progress, self.rights)?;
         Ok(progress)
     }
 
-    async fn finish(&self, Progress { read, draft, ahead, .. }: Progress) -> Result<Plan, CallError> {
+    async fn finish(&self, Progress { read, mut draft, ahead, .. }: Progress) -> Result<Plan, CallError> {
         let Transaction { id, began, database, .. } = self.transaction;
         let at = read.unwrap_or(*began);
         let deadline = self.origin.deadline;
@@ -123,8 +168,8 @@ impl Committing<'_> {
         let (mut large, reads, _held) = match ahead {
             Some(ahead) => {
                 (parts, clears) = (parts.after(ahead.facts), ahead.clears);
-                let (large, reads, held) = draft.into_large();
-                (large, reads.hashes(), held)
+                let (large, held) = draft.take_large();
+                (large, draft.reads().hashes_for(database.writes.format.conflicts(at.epoch)), held)
             }
             None if draft.is_empty() => return Ok(Plan::Nothing(at)),
             None => {

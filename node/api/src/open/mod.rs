@@ -7,14 +7,17 @@
 //! for any number of steps, and one if it reads nothing.
 //!
 //! What it promises:
-//! - all steps read one version, and the commit has a conflict if anything that they have read has changed since;
+//! - all steps read one version, and the commit has a conflict if anything that they have read has changed since. At a weaker
+//!   [level](Isolation), the reads of queries do not count;
+//! - the commit is refused unless all steps are within the rights that its user has then;
 //! - a step that writes is applied whole, or ends the transaction;
 //! - a commit that is repeated, on any node, has the outcome of the first one;
-//! - an idle transaction ends by itself, and one user cannot take the room of all.
+//! - an idle or old transaction ends by itself, each is in a [`list`], and one user cannot take the room of all.
 //!
 //! What it never does: it does not move a transaction to another node.
 
 mod commit;
+mod list;
 mod read;
 mod serve;
 mod step;
@@ -23,11 +26,13 @@ pub(crate) use read::Reading;
 
 use crate::database::Database;
 use beam_wire::env::Env;
-use beam_wire::message::open::{IDLE_MAX, Opened, TransactionKey, not_open};
+use beam_wire::message::open::{ApiBegin, IDLE_MAX, LIFE_MAX, Opened, TransactionKey, not_open};
+use beam_wire::settings::Isolation;
 use beam_wire::{CallError, Code, DatabaseName, Name, TransactionId, Version};
 use read::Queried;
 use std::collections::BTreeMap;
 use std::ops::Deref;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use step::Progress;
@@ -53,12 +58,19 @@ pub(crate) struct Transactions {
 struct Transaction {
     id: TransactionId,
     began: Version,
+    opened_at: Instant,
+    /// The client that has begun it.
+    client: Name,
     owner: Owner,
+    /// None for the level of its database.
+    isolation: Option<Isolation>,
     /// The database at its beginning. A later one with the same name is another.
     database: Arc<Database>,
     /// A step takes this out, and puts it back only if it succeeds. So it is none once the transaction has ended.
     progress: tokio::sync::Mutex<Option<Progress>>,
     queried: Mutex<Queried>,
+    /// The memory of its changes after its last step.
+    memory_bytes: AtomicUsize,
     /// The end of its last call.
     used: Mutex<Instant>,
 }
@@ -87,7 +99,7 @@ impl Transactions {
         database: Arc<Database>,
         began: Version,
         client: &Name,
-        user: Option<Name>,
+        ApiBegin { user, options }: ApiBegin,
     ) -> Result<TransactionKey, CallError> {
         let owner = user.clone().map_or_else(|| Owner::Client(client.clone()), Owner::User);
         let opened = Opened { key: TransactionKey::new(self.node.clone(), began, self.env.random_u128()), user };
@@ -102,9 +114,19 @@ impl Transactions {
             return Err(CallError::later(Code::Overloaded, 500, message));
         }
 
-        let progress = Some(Progress::default()).into();
-        let transaction =
-            Transaction { id, began, owner, database, progress, queried: Mutex::default(), used: now.into() };
+        let transaction = Transaction {
+            id,
+            began,
+            opened_at: now,
+            client: client.clone(),
+            owner,
+            isolation: options.isolation,
+            database,
+            progress: Some(Progress::default()).into(),
+            queried: Mutex::default(),
+            memory_bytes: AtomicUsize::default(),
+            used: now.into(),
+        };
         open.insert(id, Arc::new(transaction));
         Ok(opened.key)
     }
@@ -127,7 +149,8 @@ impl Transactions {
 
 /// The table holds one reference, and each running call another.
 fn has_expired(transaction: &Arc<Transaction>, now: Instant) -> bool {
-    Arc::strong_count(transaction) == 1 && now - *lock(&transaction.used) >= IDLE_MAX
+    let is_idle = Arc::strong_count(transaction) == 1 && now - *lock(&transaction.used) >= IDLE_MAX;
+    is_idle || now - transaction.opened_at >= LIFE_MAX
 }
 
 impl Owner {

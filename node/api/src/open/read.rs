@@ -1,12 +1,12 @@
 //! Lets a query read an open transaction, and adds what it has read to the read set.
 //!
 //! A query holds no lock while its result is read, so a client may write as it goes through the rows. A query reports its reads only
-//! at its end. If it has returned something and has not ended, the transaction counts as having read everything.
+//! at its end. If it has returned something and has not ended, the transaction counts as having read all that the query may read.
 
 use super::{InUse, Transactions, lock};
 use crate::database::Database;
 use crate::update::{Planner, refusal};
-use beam_engine::{QueryError, Reads, Step, Unwritten};
+use beam_engine::{QueryError, Reads, Rights, Step, Unwritten};
 use beam_fanout::exposure::Origin;
 use beam_wire::message::open::{Opened, not_open};
 use beam_wire::{CallError, DatabaseName, Version};
@@ -19,6 +19,10 @@ pub(super) struct Queried {
     /// The queries that have begun to return their results.
     begun: u64,
     ended: u64,
+    /// All that those queries may read.
+    readable: Reads,
+    /// A query has run after an update, and may have seen its changes.
+    pub has_seen_updates: bool,
 }
 
 impl Queried {
@@ -26,7 +30,7 @@ impl Queried {
     pub fn reads(&self) -> Option<Reads> {
         let mut reads = self.reads.clone();
         if self.ended < self.begun {
-            reads.record_everything();
+            reads.merge(&self.readable);
         }
         (self.begun > 0).then_some(reads)
     }
@@ -39,6 +43,7 @@ pub(crate) struct Reading<'a> {
     pub at: Version,
     /// The changes of the steps before the query.
     pub changes: Arc<Unwritten>,
+    has_updates: bool,
 }
 
 impl Transactions {
@@ -63,8 +68,9 @@ impl Transactions {
             progress.draft = preparing.await.map_err(|error| transaction.database.with_name(unreadable(error)))?;
         }
         let changes = progress.draft.unwritten().expect("the draft is ready");
+        let has_updates = progress.has_updates;
         drop(slot);
-        Ok(Reading { transaction, at, changes })
+        Ok(Reading { transaction, at, changes, has_updates })
     }
 }
 
@@ -86,8 +92,11 @@ impl Reading<'_> {
     }
 
     /// Call this before the client gets any part of the result.
-    pub fn begin(&self) {
-        lock(&self.transaction.queried).begun += 1;
+    pub fn begin(&self, rights: &Rights) {
+        let mut queried = lock(&self.transaction.queried);
+        queried.begun += 1;
+        queried.readable.merge(&Reads::all_within(rights));
+        queried.has_seen_updates |= self.has_updates;
     }
 
     /// Call this before the client learns that the result is complete.

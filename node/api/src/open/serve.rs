@@ -43,14 +43,14 @@ impl Transactions {
         // Views may not have applied a drop that this node has just acknowledged.
         let position = |_: &ApiBegin| Position::AtLeast(began);
         let (database, mut call) = databases.confirmed(call, origin.deadline, position).await?;
-        let key = self.begin(database, began, call.peer.identity.name(), call.request.user.clone())?;
+        let key = self.begin(database, began, call.peer.identity.name(), call.request.clone())?;
         call.reply(&key).await
     }
 
     async fn serve_step(&self, call: Incoming, origin: Origin) -> Result<(), CallError> {
         let (wanted, mut call) = Wanted::of::<ApiStep>(call, |_| Position::Latest)?;
         let ApiStep { transaction: opened, sparql, options } = call.request.clone();
-        let sender = Sender::new(&call.peer.identity, options.tenant.clone()).of_update(&options);
+        let sender = Sender::of_update(&call.peer.identity, &options);
         let transaction = self.find(&opened, &wanted.name)?;
 
         let input = match sparql {

@@ -19,6 +19,7 @@ use beam_wire::quic::Handle;
 use beam_wire::{CallError, Code, Position, Term, Version, codec};
 use futures::FutureExt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// Steps that are longer together are not kept.
 const KEPT_BYTES_MAX: usize = 4 << 20;
@@ -42,6 +43,8 @@ pub(super) struct Progress {
     /// None before the first step that writes.
     pub writer: Option<Writer>,
     pub kept: Kept,
+    /// A step was a SPARQL update, which may make other terms when it is planned again.
+    pub has_updates: bool,
     /// A named graph that keeps facts which the last update seems to delete.
     kept_in: Option<Term>,
 }
@@ -56,7 +59,7 @@ pub(super) struct Ahead {
 /// For whom the changes are committed.
 #[derive(Clone)]
 pub(super) struct Writer {
-    /// The sender counts as an admin only if it was one in every step.
+    /// The sender has the lowest privilege of all steps.
     pub sender: Sender,
     /// The options of the last step.
     pub options: Arc<UpdateOptions>,
@@ -102,8 +105,9 @@ impl Transaction {
     ) -> Result<StepReply, CallError> {
         let mut slot = self.progress.lock().await;
         let mut progress = slot.take().ok_or_else(not_open)?;
-        sender.is_admin &= progress.writer.as_ref().is_none_or(|earlier| earlier.sender.is_admin);
-        sender.is_user_admin &= sender.is_admin;
+        if let Some(earlier) = &progress.writer {
+            sender.privilege = sender.privilege.min(earlier.sender.privilege);
+        }
         let writer = Writer { sender, options: Arc::new(options) };
 
         match input {
@@ -116,6 +120,7 @@ impl Transaction {
             }
         }
         let kept_in = progress.kept_in.take();
+        self.memory_bytes.store(progress.draft.bytes(), Relaxed);
         *slot = Some(progress);
         Ok(StepReply { kept_in })
     }
@@ -154,6 +159,7 @@ impl Transaction {
         origin: &Origin,
     ) -> Result<(), CallError> {
         progress.check_is_in_memory()?;
+        progress.has_updates = true;
         let updates = &self.database.updates;
         let request = &ApiModify { sparql: sparql.to_owned(), id: self.id, options: (*writer.options).clone() };
         let deadline = origin.deadline;
@@ -211,6 +217,7 @@ impl Transaction {
 
         let takes_parts = limits.entry_facts_max.is_some();
         if only_inserts && takes_parts && progress.draft.is_full(&limits) {
+            self.database.writes.charge_parts(self.id, &writer.sender);
             Box::pin(self.send_ahead(progress, at, origin)).await?;
         }
         Ok(())
@@ -218,8 +225,7 @@ impl Transaction {
 
     /// Empties the draft into the log. Its read set stays.
     async fn send_ahead(&self, progress: &mut Progress, at: Version, origin: &Origin) -> Result<(), CallError> {
-        let (mut large, reads, _held) = std::mem::take(&mut progress.draft).into_large();
-        progress.draft.add_reads(&reads);
+        let (mut large, _held) = progress.draft.take_large();
         progress.kept = Kept::Nothing;
 
         let Ahead { facts, mut clears } = progress.ahead.take().unwrap_or_default();

@@ -11,9 +11,10 @@ use crate::open::Reading;
 use crate::settings::Settings;
 use crate::source::Sources;
 use crate::version::Versions;
+use crate::write::FormatInForce;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Options, Remote, Source};
-use beam_engine::{QueryError, Reads, Task};
+use beam_engine::{QueryError, Reads, Rights, Task};
 use beam_fanout::Tally;
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
@@ -59,6 +60,7 @@ pub(crate) struct Queries {
     pub requests: Arc<Requests>,
     pub settings: Arc<Settings>,
     pub registry: Arc<Registry>,
+    pub format: Arc<FormatInForce>,
 }
 
 impl Queries {
@@ -71,6 +73,7 @@ impl Queries {
     ) -> Result<(), CallError> {
         let ApiEvaluate { body, position, options } = call.request.clone();
         let wants_reads = options.in_transaction;
+        let rights = &if open.is_some() { Rights::of(&options.scope)? } else { Rights::default() };
         let asked = Asked { body, position, options, wanted: Wanted::Result, open };
         let deadline = origin.deadline;
         let exposure = self.requests.expose(origin, self.text_of(&asked)).await?;
@@ -80,14 +83,16 @@ impl Queries {
             while let Some((event, version, [requests, hedges])) = events.try_next().await? {
                 match event {
                     Event::Head(shape) => {
-                        open.inspect(|open| open.begin());
+                        open.inspect(|open| open.begin(rights));
                         call.queue(&QueryReply::Head { version, shape })?;
                     }
                     Event::Rows(rows) => call.reply_encoded(&rows).await?,
                     Event::End(summary) => {
                         open.inspect(|open| open.end(&summary.reads));
                         if wants_reads {
-                            let (fine, coarse) = (summary.reads.hashes(), summary.reads.coarsened().hashes());
+                            let conflicts = self.format.conflicts(version.epoch);
+                            let fine = summary.reads.hashes_for(conflicts);
+                            let coarse = summary.reads.coarsened().hashes_for(conflicts);
                             call.reply(&QueryReply::Reads { fine, coarse }).await?;
                         }
                         call.reply(&QueryReply::Summary { facts_fetched: summary.facts, requests, hedges }).await?;

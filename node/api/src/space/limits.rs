@@ -76,6 +76,11 @@ impl Limits {
         Limits(of_views(reports).into_iter().chain(of_log(reports, log_nodes)).collect())
     }
 
+    /// The bytes that inserts may still take on the last replica of a range.
+    pub fn room_in_views(&self) -> u64 {
+        self.0.iter().find(|limit| limit.disk == Disk::Views).map_or(u64::MAX, |limit| limit.room.for_inserts())
+    }
+
     /// None if so many bytes fit after all that were admitted.
     pub fn shortage(&self, admitted_bytes: u64, bytes: u64) -> Option<Shortage> {
         let exceeded = self.0.iter().filter(|limit| admitted_bytes + bytes > limit.end_bytes());

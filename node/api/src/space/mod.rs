@@ -5,10 +5,12 @@
 //! and on a majority of the log nodes. Between two reports, a [`ledger`] counts what it has admitted itself. The reserves of the disks
 //! cover what other api nodes admit meanwhile.
 //!
-//! The same reports give the size of a database for its [`quota`], and the [`uncommitted`] transactions whose parts take room.
+//! The same reports give the size of a database for its [`quota`], and the [`uncommitted`] transactions whose parts take room in the
+//! [`accounts`] of their owners.
 //!
 //! All of it is approximate. No verdict depends on it, and a node that does not report is taken to have room.
 
+mod accounts;
 mod ledger;
 mod limits;
 mod quota;
@@ -17,8 +19,9 @@ pub(crate) mod uncommitted;
 pub(crate) use ledger::Admitted;
 pub(crate) use quota::Quota;
 
+use accounts::{Accounts, Key};
 use beam_wire::env::{Env, Watched};
-use beam_wire::message::space::{NodeSpace, NodeSpaceReply, no_room};
+use beam_wire::message::space::{NodeSpace, NodeSpaceReply, Uncommitted, no_room};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::quic::{Directory, Lane, NodeAddress, Peers};
 use beam_wire::{CallError, DatabaseId, Name, Role};
@@ -60,9 +63,16 @@ struct Known {
     asked: Option<Instant>,
     reports: BTreeMap<Name, Report>,
     limits: Limits,
+    accounts: Accounts,
 }
 
 impl Known {
+    /// What the view reports that has applied the most.
+    fn uncommitted(&self) -> &[Uncommitted] {
+        let views = self.reports.values().flat_map(|report| &report.reply.instances);
+        views.max_by_key(|view| view.applied).map_or(&[], |view| &view.uncommitted)
+    }
+
     fn is_log_short(&self) -> bool {
         let mut rooms = self.reports.values().filter_map(|report| report.reply.log);
         rooms.any(|room| room.for_inserts() < room.reserve_bytes * SHORT_RESERVES)
@@ -100,6 +110,16 @@ impl Space {
         }
     }
 
+    /// Notes whose parts a transaction has.
+    pub fn charge_parts(&self, key: Key, user: &Name) {
+        self.known.update_silently(|known| known.accounts.charge(key, user, self.env.now()));
+    }
+
+    /// Refuses a part that inserts facts if the owners of its transaction hold their share of the room.
+    pub fn check_accounts(&self, key: Key) -> Result<(), CallError> {
+        self.known.read(|known| known.accounts.check(key, known.uncommitted(), known.limits.room_in_views()))
+    }
+
     /// Whether the disk of a log node is so full that the log should retain no more than it must.
     pub fn is_log_short(&self) -> bool {
         self.known.read(Known::is_log_short)
@@ -122,7 +142,9 @@ impl Space {
                 };
                 let reports = replies.into_iter().map(report).collect();
                 let log_nodes = self.directory.nodes_everywhere(Role::Log).len();
-                *known = Known { asked: Some(asked), limits: Limits::of(&reports, log_nodes), reports };
+                let mut accounts = std::mem::take(&mut known.accounts);
+                accounts.retain(known.uncommitted(), asked);
+                *known = Known { asked: Some(asked), limits: Limits::of(&reports, log_nodes), reports, accounts };
             });
 
             self.env.sleep(ASK_AGAIN_AFTER).await;

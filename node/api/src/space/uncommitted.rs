@@ -5,6 +5,7 @@
 //! this node does that for those that it [holds](Hold), and the SDK for its own.
 
 use super::Space;
+use super::accounts::Key;
 use crate::write::FormatInForce;
 use beam_remote::log::{Appender, RemoteLog};
 use beam_wire::command::{Command, Fence, PartBuilder, Release, Stamp, Writer};
@@ -19,8 +20,6 @@ use tokio::time::Instant;
 
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 const APPEND_WITHIN: Duration = Duration::from_secs(6);
-
-type Key = (DatabaseId, TransactionId);
 
 /// See the top of this file.
 pub(crate) struct Sweeper {
@@ -76,7 +75,7 @@ impl Sweeper {
         let mut seen: BTreeMap<Key, (LogIndex, Instant)> = BTreeMap::new();
         loop {
             env.sleep(LOOK_EVERY).await;
-            let uncommitted = self.uncommitted();
+            let uncommitted = self.space.known.read(|known| known.uncommitted().to_vec());
             // No writer is to blame for the time in which the log takes no parts.
             let tail =
                 if uncommitted.is_empty() { None } else { self.log.tail(true, env.now() + APPEND_WITHIN).await.ok() };
@@ -105,14 +104,6 @@ impl Sweeper {
                 }
             }
         }
-    }
-
-    /// What the view reports that has applied the most.
-    fn uncommitted(&self) -> Vec<Uncommitted> {
-        self.space.known.read(|known| {
-            let views = known.reports.values().flat_map(|report| &report.reply.instances);
-            views.max_by_key(|view| view.applied).map(|view| view.uncommitted.clone()).unwrap_or_default()
-        })
     }
 
     async fn renew(&self, database: DatabaseId, id: TransactionId) -> Result<Version, CallError> {

@@ -85,12 +85,11 @@ impl Updates {
     pub(super) async fn update(
         &self,
         request: &ApiModify,
-        sender: Sender,
+        sender: &Sender,
         origin: Origin,
     ) -> Result<UpdateReply, CallError> {
         let deadline = origin.deadline;
         let exposure = &*self.expose(request, origin).await?;
-        let sender = &sender.of_update(&request.options);
         let asked = Asked { request, sender, has_crossed_epochs: false, web: None, exposure, deadline };
 
         let changed = self.contained(exposure, self.change(asked).boxed()).await;

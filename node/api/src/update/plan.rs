@@ -4,7 +4,7 @@ use super::notice::Notice;
 use super::unwritten::end_of_step;
 use super::{Asked, Updates, count, invalid_term};
 use crate::admit::Admitted;
-use crate::write::{PlannedWrite, Sender};
+use crate::write::{PlannedWrite, Privilege, Sender};
 use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, Update, plan_update};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
@@ -182,7 +182,8 @@ impl Updates {
         let mut limits =
             self.sources.limits_under(scope, tenant.as_ref(), control, end_of_step(&self.env, deadline))?;
         limits.entry_facts_max = takes_bulks.then_some(self.env.sizes().get(Size::EntryFacts));
-        if !sender.is_admin {
+        limits.conflicts = self.writes.format.conflicts(read.epoch);
+        if sender.privilege == Privilege::Data {
             limits.rights = limits.rights.protecting_settings();
         }
         let source = Lookups { memory_bytes_max: limits.memory_bytes_max, ..self.sources.at(read, deadline) };

@@ -192,6 +192,9 @@ impl Writes {
     ) -> Result<(Version, Option<Verdict>), CallError> {
         self.format.check_takes_bulks().await?;
         self.versions.hold_back(deadline).await?;
+        if growth == Growth::Inserts {
+            self.shared.space.check_accounts((self.sources.database.id, id))?;
+        }
         let body = self.envelope().put_on(&body);
         match self.append(Outgoing { epoch, id, body, depends_on: DependsOn::Nothing, growth }, wait, deadline).await? {
             // A part of a committed transaction keeps its own index. The last entry is then found to be the duplicate.

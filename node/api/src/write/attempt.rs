@@ -5,7 +5,7 @@ use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::decide::{Attempts, Sent};
 use super::shapes::{Known, linked_shapes_denied};
 use super::validate::Validation;
-use super::{Order, PlannedWrite, Writes};
+use super::{Order, PlannedWrite, Privilege, Writes};
 use crate::admit::Turn;
 use crate::space::uncommitted::Hold;
 use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
@@ -127,7 +127,7 @@ impl<'a> Underway<'a> {
                 Err(error) => return refused(error),
             };
             if self.known.has_graph_changed_by(&changes) {
-                if !self.order.sender.is_user_admin {
+                if self.order.sender.privilege < Privilege::Everything {
                     return refused(linked_shapes_denied());
                 }
                 self.write.changes_shapes = true;

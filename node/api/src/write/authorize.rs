@@ -1,7 +1,7 @@
 //! The stage that decides who may write the settings and the shapes, and when. Nothing is inserted under the names of the union and of the default graph.
 
 use super::verdict::too_large;
-use super::{PlannedWrite, Sender, Writes};
+use super::{PlannedWrite, Privilege, Sender, Writes};
 use beam_engine::QueryError;
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, FactRef, Part, Transact, pieces_max};
 use beam_wire::database::Envelope;
@@ -132,7 +132,7 @@ pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]
 impl Writes {
     /// Refuses a write unless the client may make it, and no api node would ignore it.
     pub(crate) async fn authorize(&self, write: SettingsWrite, sender: &Sender) -> Result<(), CallError> {
-        if write > SettingsWrite::None && !sender.is_admin {
+        if write > SettingsWrite::None && sender.privilege == Privilege::Data {
             return Err(if write == SettingsWrite::Shapes {
                 QueryError::writes_shapes()
             } else {

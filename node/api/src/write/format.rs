@@ -1,16 +1,19 @@
 //! The command format in force, which decides what this node may append. Views know it, because they read the log.
 
+use beam_engine::Conflicts;
 use beam_fanout::position;
 use beam_remote::view::{Asking, RemoteViews, View, Views};
 use beam_wire::command::{
-    BULK_FORMAT, LONG_FACTS_FORMAT, RELEASE_FORMAT, SHORT_FACT_BYTES_MAX, SPARING_FORMAT, STAMP_FORMAT,
+    BULK_FORMAT, GRAPH_READS_FORMAT, LONG_FACTS_FORMAT, RELEASE_FORMAT, SHORT_FACT_BYTES_MAX, SPARING_FORMAT,
+    STAMP_FORMAT,
 };
 use beam_wire::database::DATABASES_FORMAT;
 use beam_wire::env::Env;
 use beam_wire::message::view::ViewRules;
 use beam_wire::{CallError, Code, Epoch};
+use futures::FutureExt;
 use futures::stream::{FuturesUnordered, StreamExt};
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -18,7 +21,7 @@ use tokio::time::Instant;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The pause before a further view is asked.
 const NEXT_VIEW_AFTER: Duration = Duration::from_millis(100);
-/// While the format has no stamps, writes ask for it at most so often.
+/// While the format lacks what writes could use, they ask for it at most so often.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
 /// See the top of this file.
@@ -26,6 +29,8 @@ pub(crate) struct FormatInForce {
     env: Env,
     views: RemoteViews,
     known: Mutex<Option<Known>>,
+    /// When [`FormatInForce::conflicts`] has last asked in the background.
+    asked_for_conflicts: Mutex<Option<Instant>>,
 }
 
 /// Within an epoch, the format only rises. A recovery may take it back.
@@ -39,7 +44,7 @@ struct Known {
 
 impl FormatInForce {
     pub fn new(env: &Env, views: RemoteViews) -> FormatInForce {
-        FormatInForce { env: env.clone(), views, known: Mutex::default() }
+        FormatInForce { env: env.clone(), views, known: Mutex::default(), asked_for_conflicts: Mutex::default() }
     }
 
     /// Whether a transaction of an epoch may have a stamp. None if no view tells.
@@ -51,6 +56,22 @@ impl FormatInForce {
             _ => Box::pin(self.ask(epoch)).await,
         };
         format.map(|format| format >= STAMP_FORMAT)
+    }
+
+    /// How views judge reads, as far as is known without waiting. The older way is always safe.
+    pub fn conflicts(self: &Arc<Self>, epoch: Epoch) -> Conflicts {
+        if self.known_of(epoch).and_then(|known| known.format) >= Some(GRAPH_READS_FORMAT) {
+            return Conflicts::ByGraph;
+        }
+
+        let now = self.env.now();
+        let mut asked = self.asked_for_conflicts.lock().unwrap_or_else(PoisonError::into_inner);
+        if asked.is_none_or(|asked| now >= asked + ASK_EVERY) {
+            *asked = Some(now);
+            let own = self.clone();
+            self.env.tasks().serve("api.format", async move { own.ask(epoch).map(drop).await }).detach();
+        }
+        Conflicts::InAnyGraph
     }
 
     /// Whether large transactions can be written. None if no view tells.

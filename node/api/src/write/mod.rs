@@ -32,6 +32,7 @@ mod keep;
 mod parts;
 mod planned;
 mod run;
+mod sender;
 mod shapes;
 mod validate;
 pub(crate) mod verdict;
@@ -44,6 +45,7 @@ pub(crate) use format::FormatInForce;
 pub(crate) use parts::{Collected, Parts};
 pub(crate) use planned::PlannedWrite;
 pub(crate) use run::{Order, Plan, Route, Written};
+pub(crate) use sender::{Privilege, Sender};
 
 use crate::admit::Limit;
 use crate::settings::Settings;
@@ -53,11 +55,10 @@ use crate::space::{Quota, Space};
 use crate::version::Versions;
 use beam_remote::log::{Appender, RemoteLog};
 use beam_remote::view::RemoteViews;
-use beam_wire::command::{Release, Writer};
+use beam_wire::command::Release;
 use beam_wire::database::Envelope;
 use beam_wire::env::Env;
-use beam_wire::message::request::UpdateOptions;
-use beam_wire::{CallError, ClientRole, Epoch, Identity, Name, TransactionId, Version};
+use beam_wire::{CallError, Epoch, Name, TransactionId, Version};
 use shapes::ShapesInForce;
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -125,6 +126,13 @@ impl Writes {
         self.shared.sweeper.release(self.sources.database.id, release, epoch).await
     }
 
+    /// Charges the parts of a transaction to a user, beside its database.
+    pub fn charge_parts(&self, id: TransactionId, sender: &Sender) {
+        if let Some(user) = &sender.writer.user {
+            self.shared.space.charge_parts((self.sources.database.id, id), user);
+        }
+    }
+
     /// Keeps the parts of a transaction from being taken for abandoned.
     fn hold(&self, id: TransactionId, epoch: Epoch) -> Arc<Hold> {
         self.shared.sweeper.hold(self.sources.database.id, id, epoch)
@@ -133,30 +141,5 @@ impl Writes {
     /// The envelope of its transactions and parts.
     fn envelope(&self) -> Envelope {
         Envelope::In(self.sources.database.id)
-    }
-}
-
-/// The client that sends a write.
-#[derive(Clone)]
-pub(crate) struct Sender {
-    pub writer: Writer,
-    pub is_admin: bool,
-    /// Whether the request shows that its user is an admin, too. A gateway guards the reserved graphs for its tokens, but
-    /// cannot know which other graphs hold shapes.
-    pub is_user_admin: bool,
-}
-
-impl Sender {
-    /// `user` is the one for whom the client says it writes.
-    pub fn new(client: &Identity, user: Option<Name>) -> Sender {
-        let is_admin = client.client_role() == Some(ClientRole::Admin);
-        let is_user_admin = is_admin && user.is_none();
-        Sender { writer: Writer { client: client.name().clone(), user }, is_admin, is_user_admin }
-    }
-
-    /// The sender of an update, whose options say whether its user is an admin.
-    pub fn of_update(self, options: &UpdateOptions) -> Sender {
-        let is_admin = self.is_admin && !options.protects_settings;
-        Sender { is_admin, is_user_admin: is_admin, ..self }
     }
 }

@@ -159,6 +159,14 @@ impl Line {
         }
     }
 
+    /// Records the terms that select facts in the same way: one `name=TERM` in each line.
+    pub fn set_terms(&self, terms: impl Iterator<Item = (impl Display, impl Display)>) {
+        let lines = Vec::from_iter(terms.map(|(name, term)| format!("{name}={term}")));
+        if !lines.is_empty() {
+            self.set_hashed("terms", &lines.join("\n"));
+        }
+    }
+
     fn set_hashed(&self, key: &str, text: &str) {
         let hash = ring::digest::digest(&ring::digest::SHA256, text.as_bytes());
         self.set(&format!("{key}_sha256"), hash.as_ref().iter().map(|byte| format!("{byte:02x}")).collect::<String>());

@@ -6,8 +6,8 @@ use crate::dataset::{Graphs, includes, readable};
 use crate::look_up::{Key, look_up, pattern};
 use crate::rewrite::graphs_meant_by;
 use crate::rights::only;
+use crate::update::PATHS_MAX;
 use crate::{Reads, Result};
-use beam_wire::command::READS_MAX;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::settings::{ONTOLOGY_GRAPH, RESERVED};
 use beam_wire::{Fact, Term, TermId};
@@ -60,7 +60,7 @@ impl OntologyGraphs {
 
 impl Ontology {
     pub fn new(schema: Arc<Schema>, of: OntologyGraphs) -> Ontology {
-        let mut reads = vec![pattern(*SETTING)];
+        let mut reads = vec![Pattern { graph: only(RESERVED.settings), ..pattern(*SETTING) }];
         let keys = &schema.provenance.keys;
         if let Some(graphs) = of.dedicated() {
             reads.extend(graphs.iter().map(|graph| Pattern { graph: only(*graph), ..pattern([None; 3]) }));
@@ -77,7 +77,7 @@ impl Ontology {
     /// The access paths of all its look-ups, in portions for one call each.
     pub fn exact_paths(&self) -> Vec<Vec<u64>> {
         let keys = self.schema.provenance.keys.iter().chain([&*SETTING]);
-        Vec::from_iter(keys.copied().map(pattern)).chunks(READS_MAX).map(hashes).collect()
+        Vec::from_iter(keys.copied().map(pattern)).chunks(PATHS_MAX).map(hashes).collect()
     }
 
     fn witnesses(&self) -> impl Iterator<Item = &Fact> {

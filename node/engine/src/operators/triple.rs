@@ -279,9 +279,7 @@ impl Triple {
         let Some(reads) = &cx.reads else { return Ok(()) };
         let read = self.read(cx, batch)?;
         let mut reads = lock(reads);
-        // Only a pattern without terms is recorded by its graph.
-        let graphs = if read.given.contains(&true) { 1 } else { usize::MAX };
-        for graph in read.graphs.patterns().into_iter().take(graphs) {
+        for graph in read.graphs.patterns() {
             for key in &read.keys {
                 reads.record(&read.pattern(cx.ids.key_terms(), key, graph)?);
             }

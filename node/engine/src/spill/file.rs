@@ -1,6 +1,6 @@
 //! Temporary files, and their limits.
 
-use crate::memory::Tenant;
+use crate::account::Account;
 use crate::{Limits, MEMORY_BYTES, QueryError, Result};
 use beam_disk::budget::{Budget, Share};
 use beam_wire::{CallError, Code};
@@ -35,7 +35,7 @@ pub struct Scratch {
     what: &'static str,
     used: Arc<AtomicUsize>,
     max: usize,
-    tenant: Option<Arc<Tenant>>,
+    accounts: Arc<[Arc<Account>]>,
 }
 
 /// A file that is only appended to.
@@ -77,7 +77,7 @@ impl Scratch {
             what,
             used: Arc::default(),
             max,
-            tenant: limits.pool.tenant.clone(),
+            accounts: limits.pool.accounts.clone(),
         })
     }
 
@@ -95,23 +95,22 @@ impl ScratchFile {
     }
 
     pub fn append(&mut self, bytes: &[u8]) -> Result<Extent> {
-        let Scratch { what, used, max, tenant, .. } = &self.scratch;
+        let Scratch { what, used, max, accounts, .. } = &self.scratch;
         if used.load(Relaxed) > *max {
             return Err(QueryError::TooLarge {
                 what: format!("{what} need more than {} MiB of temporary files", max >> 20),
                 advice: "make it more selective, or raise [query] memory_mib",
             });
         }
-        let of_tenant = tenant.as_ref().map_or(0, |tenant| tenant.file_bytes.load(Relaxed));
-        if !self.share.grow_for_tenant(bytes.len() as u64, of_tenant as u64) {
+        if !self.share.grow_within(bytes.len() as u64, accounts.iter().map(|account| account.files())) {
             return Err(no_room());
         }
 
         let extent = Extent::of(self.end(), bytes);
         self.file.write_all_at(bytes, extent.offset).map_err(failed)?;
         used.fetch_add(bytes.len(), Relaxed);
-        if let Some(tenant) = tenant {
-            tenant.file_bytes.fetch_add(bytes.len(), Relaxed);
+        for account in accounts.iter() {
+            account.file_bytes.fetch_add(bytes.len(), Relaxed);
         }
         self.bytes += bytes.len();
         Ok(extent)
@@ -135,8 +134,8 @@ impl ScratchFile {
 impl Drop for ScratchFile {
     fn drop(&mut self) {
         self.scratch.used.fetch_sub(self.bytes, Relaxed);
-        if let Some(tenant) = &self.scratch.tenant {
-            tenant.file_bytes.fetch_sub(self.bytes, Relaxed);
+        for account in self.scratch.accounts.iter() {
+            account.file_bytes.fetch_sub(self.bytes, Relaxed);
         }
     }
 }

@@ -534,7 +534,7 @@ fn many_reads_coarsen() {
     assert_eq!(changes.inserts.len(), READS_MAX + 10);
     assert_eq!(changes.reads, reads(&[AccessPath::Predicate(id("a")), AccessPath::Predicate(id("b"))]));
     let changes = plan(&source, "INSERT { :n :c ?o } WHERE { ?s :a :x . ?s ?p ?o }").unwrap();
-    assert_eq!(changes.reads, reads(&[AccessPath::Everything]));
+    assert_eq!(changes.reads, reads(&[AccessPath::Graph(TermId::DEFAULT_GRAPH)]));
 }
 
 /// Conditions whose result is compared before and after a change elsewhere.

@@ -6,13 +6,19 @@
 //! Queries read the [`Unwritten`] changes while later steps go on. A step copies the changes only if a query still holds them.
 
 use super::overlay::{Overlay, Planned};
-use super::{Changes, Large, Plan, Reads, StreamedMap, within_deadline};
-use crate::{Held, Limits, Result, Source, Update};
+use super::{Changes, Large, Plan, Reads, StreamedMap, Written, within_deadline};
+use crate::rights::only;
+use crate::{Held, Limits, Result, Rights, Source, Update};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::open::Edit;
+use beam_wire::message::scope::GRAPHS_MAX;
+use beam_wire::settings::RESERVED;
 use futures::future::BoxFuture;
 use std::sync::Arc;
+
+/// The named graphs of a caller's rights, the default graph, the settings and the shapes.
+const WRITTEN_APART_MAX: usize = GRAPHS_MAX + 3;
 
 /// The steps of a transaction so far. A step that fails consumes the draft. A clone shares the changes until its next step.
 #[derive(Clone, Default)]
@@ -20,6 +26,7 @@ pub struct Draft {
     unwritten: Arc<Unwritten>,
     pub(super) streamed: Vec<StreamedMap>,
     reads: Reads,
+    written: Written,
 }
 
 /// The changes of a draft at one moment, with their memory.
@@ -43,7 +50,7 @@ pub enum Step<'a> {
 impl Draft {
     /// Plans one more step. All steps that read must get a source of the same version.
     pub fn step<'a>(
-        self,
+        mut self,
         step: Step<'a>,
         source: &'a dyn Source,
         limits: Limits,
@@ -51,6 +58,7 @@ impl Draft {
     ) -> BoxFuture<'a, Result<Draft>> {
         Box::pin(async move {
             let source = &limits.rights.restrict(source);
+            let mut all_written = std::mem::take(&mut self.written);
             let mut plan = self.resume(source, &limits, env)?;
             let planning = async {
                 match step {
@@ -68,10 +76,16 @@ impl Draft {
             };
             within_deadline(&limits, env, planning).await?;
 
-            let Plan { planned, meter, streamed, reads, .. } = plan;
+            let Plan { planned, meter, streamed, reads, written, .. } = plan;
+            all_written.extend(written);
+            // Only a caller without limits on its graphs can write so many.
+            if all_written.len() > WRITTEN_APART_MAX {
+                all_written.retain(|graphs| RESERVED.system().map(only).contains(graphs));
+                all_written.insert(GraphPattern::Any);
+            }
             meter.release()?;
             let unwritten = Arc::new(Unwritten { planned, bytes: meter.reserved(), held: Some(meter.into_held()) });
-            Ok(Draft { unwritten, streamed, reads })
+            Ok(Draft { unwritten, streamed, reads, written: all_written })
         })
     }
 
@@ -80,16 +94,31 @@ impl Draft {
         Box::pin(async move { within_deadline(&limits, env, self.resume(source, &limits, env)?.finish()).await })
     }
 
-    /// The changes of all steps for parts of the log, their read set, and their memory.
-    pub fn into_large(self) -> (Large, Reads, Option<Held>) {
-        let Unwritten { mut planned, held, .. } = take_or_copy(self.unwritten);
+    /// Takes the changes of all steps for parts of the log, with their memory. What the steps have read and where they have written stays.
+    pub fn take_large(&mut self) -> (Large, Option<Held>) {
+        let Unwritten { mut planned, held, .. } = take_or_copy(std::mem::take(&mut self.unwritten));
         planned.index = None;
-        (Large { planned, maps: self.streamed }, self.reads, held)
+        (Large { planned, maps: std::mem::take(&mut self.streamed) }, held)
     }
 
-    /// Adds what queries, or earlier drafts of the same transaction, have read.
+    /// What the steps have read, and what was added to that.
+    pub fn reads(&self) -> &Reads {
+        &self.reads
+    }
+
+    /// Adds what queries have read.
     pub fn add_reads(&mut self, reads: &Reads) {
         self.reads.merge(reads);
+    }
+
+    /// Whether a caller with these rights could have made the same steps.
+    pub fn is_within(&self, rights: &Rights) -> bool {
+        self.written.iter().all(|graphs| rights.may_write(*graphs)) && self.reads.is_within(rights)
+    }
+
+    /// The memory of its changes.
+    pub fn bytes(&self) -> usize {
+        self.unwritten.bytes
     }
 
     /// Whether the steps change nothing, whatever the database has.
@@ -118,7 +147,7 @@ impl Draft {
         let Unwritten { planned, bytes, held } = take_or_copy(self.unwritten);
         drop(held);
         let mut plan = Plan { planned, streamed: self.streamed, reads: self.reads, ..Plan::new(source, limits, env) };
-        plan.reads.limit_by(env.sizes());
+        plan.reads.continue_with(&limits.rights, env.sizes());
         plan.meter.take(bytes)?;
         Ok(plan)
     }

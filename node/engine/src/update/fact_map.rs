@@ -98,12 +98,16 @@ impl FactMap {
 
     /// Whether it stays within these rights, whatever the facts are. They are not checked one by one.
     pub(super) fn is_within(&self, rights: &Rights) -> bool {
-        let mut written = self.deletes.iter().chain(&self.inserts).map(|[.., graph]| match graph {
+        rights.may_read(self.pattern.graph)
+            && self.written().all(|graphs| graphs != only(RESERVED.union) && rights.may_write(graphs))
+    }
+
+    /// The graphs that it may change.
+    pub(super) fn written(&self) -> impl Iterator<Item = In> {
+        self.deletes.iter().chain(&self.inserts).map(|[.., graph]| match graph {
             Place::Given(id) => only(*id),
             _ => In::Any,
-        });
-        rights.may_read(self.pattern.graph)
-            && written.all(|graphs| graphs != only(RESERVED.union) && rights.may_write(graphs))
+        })
     }
 
     /// The graphs that it clears, if it deletes exactly all of their facts and does nothing else.

@@ -33,7 +33,8 @@ pub use draft::{Draft, Step, Unwritten};
 pub use edits::edit_reads;
 pub use effect::ChangedFacts;
 pub use kept::ChangesSoFar;
-pub use reads::Reads;
+pub(crate) use reads::PATHS_MAX;
+pub use reads::{Conflicts, Reads};
 pub use streamed::{Change, StreamedMap};
 
 use crate::dataset::{follows_inference, follows_union, includes};
@@ -152,7 +153,11 @@ struct Plan<'p> {
     /// See [`Large::maps`].
     streamed: Vec<StreamedMap>,
     reads: Reads,
+    /// The graphs that this plan changes, without those of earlier steps.
+    written: Written,
 }
+
+type Written = BTreeSet<In>;
 
 impl<'p> Plan<'p> {
     /// A plan without changes. `source` has only what the limits allow to read.
@@ -160,8 +165,9 @@ impl<'p> Plan<'p> {
         let memory = Memory::new(limits.memory_bytes_max, limits.pool.clone());
         let meter = Meter::new(limits, env, &memory, "its changes");
         let mut reads = Reads::default();
-        reads.limit_by(env.sizes());
-        Plan { source, limits, env, memory, meter, planned: Planned::default(), streamed: Vec::new(), reads }
+        reads.continue_with(&limits.rights, env.sizes());
+        let (planned, streamed, written) = Default::default();
+        Plan { source, limits, env, memory, meter, planned, streamed, reads, written }
     }
 
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
@@ -171,10 +177,7 @@ impl<'p> Plan<'p> {
             self.operation(operation, &mut data_blanks).await?;
             self.planned.within(self.limits.facts_max)?;
         }
-        if self.planned.inserts.iter().any(|fact| fact.graph == RESERVED.union) {
-            return Err(QueryError::writes_union());
-        }
-        self.planned.deletes.iter().chain(&self.planned.inserts).try_for_each(|fact| self.check_write(only(fact.graph)))
+        self.written.iter().try_for_each(|graphs| self.check_write(*graphs))
     }
 
     fn check_write(&self, graphs: In) -> Result<(), QueryError> {
@@ -322,8 +325,10 @@ impl<'p> Plan<'p> {
         self.meter.prepare_for(FACT_STEPS * facts.len()).await?;
         let before = self.planned.inserts.len();
         for fact in facts {
+            self.written.insert(only(fact.graph));
             match change {
                 Change::Delete => self.planned.delete(*fact),
+                Change::Insert if fact.graph == RESERVED.union => return Err(QueryError::writes_union()),
                 Change::Insert => self.planned.insert(*fact),
             }
         }
@@ -386,6 +391,7 @@ impl<'p> Plan<'p> {
     async fn clear(&mut self, graphs: In) -> Result<(), QueryError> {
         for graph in self.limits.rights.expand(graphs) {
             self.check_write(graph)?;
+            self.written.insert(graph);
             self.clear_permitted(graph).await?;
         }
         Ok(())
@@ -430,7 +436,7 @@ impl<'p> Plan<'p> {
     }
 
     async fn finish(mut self) -> Result<Changes, QueryError> {
-        let reads = self.reads.hashes();
+        let reads = self.reads.hashes_for(self.limits.conflicts);
         self.planned.index = None;
         let facts = self.planned.deletes.len() + self.planned.inserts.len();
         let too_many = self.limits.entry_facts_max.is_some_and(|max| facts > max);

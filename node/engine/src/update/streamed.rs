@@ -73,6 +73,7 @@ impl Plan<'_> {
     pub(super) async fn map_facts(&mut self, map: FactMap) -> Result<()> {
         self.prepare_to_read(map.pattern).await?;
         self.reads.record(&map.pattern);
+        self.written.extend(map.written());
 
         match self.look_up(map.pattern).await? {
             Some(facts) => {

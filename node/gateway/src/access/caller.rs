@@ -1,16 +1,16 @@
-//! The sender of a request, and how much they may use.
+//! The sender of a request. All that the cluster learns of its rights and limits comes from here.
 
+use super::account::Account;
 use super::users::User;
-use super::visitors::{self, Visit};
-use crate::problem::Problem;
-use crate::share::{Shares, Work};
+use super::visitors::Visit;
+use crate::rights::Right;
 use crate::tokens::{Databases, Token};
-use beam_client::GraphSet;
+use beam_client::{Client, GraphSet, Scope, Statement};
 use beam_wire::database::Grant;
-use beam_wire::{ClientRole, Code, Name};
+use beam_wire::message::request::CommitOptions;
+use beam_wire::{ClientRole, DatabaseName, Name};
 use std::num::NonZero;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// What one token may use on one gateway. Without tokens, all clients share them.
@@ -57,7 +57,7 @@ pub struct Caller {
     pub federate: bool,
     pub monitor: bool,
     pub limits: Limits,
-    usage: Arc<Usage>,
+    pub account: Arc<Account>,
 }
 
 /// Who uses the rights of a token.
@@ -67,74 +67,6 @@ pub enum Holder {
     Bearer,
     User(Arc<User>),
     Anonymous(Arc<Visit>),
-}
-
-/// What a caller uses now.
-#[derive(Default)]
-pub struct Usage {
-    requests: AtomicU32,
-    spooled_bytes: AtomicU64,
-    /// None if there are no other callers.
-    shares: Option<Shares>,
-}
-
-impl Usage {
-    pub fn of_token() -> Usage {
-        Usage { shares: Some(Shares::new(Work::for_each_token)), ..Usage::default() }
-    }
-}
-
-/// Counts a request as running while this exists.
-pub struct Slot {
-    usage: Arc<Usage>,
-    /// It keeps the turn of an anonymous caller.
-    _holder: Holder,
-}
-
-impl Drop for Slot {
-    fn drop(&mut self) {
-        self.usage.requests.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// Counts a result in a temporary file while this exists.
-pub struct Spooled {
-    usage: Arc<Usage>,
-    bytes: u64,
-    bytes_max: u64,
-    /// Of all files of its token.
-    all_bytes_max: u64,
-}
-
-impl Spooled {
-    pub fn bytes(&self) -> u64 {
-        self.bytes
-    }
-
-    /// Fails if the caller's files would exceed their limit.
-    pub fn add(&mut self, bytes: u64) -> Result<(), Problem> {
-        self.bytes += bytes;
-        let all_bytes = self.usage.spooled_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        if self.bytes <= self.bytes_max && all_bytes <= self.all_bytes_max {
-            return Ok(());
-        }
-        let detail = format!(
-            "results for HTTP/1.0 may have {} bytes at once (--body-mib). HTTP/1.1 has no such limit: in nginx, set \
-             `proxy_http_version 1.1`",
-            self.bytes_max
-        );
-        Err(if self.bytes > self.bytes_max {
-            Problem::of_code(Code::TooLarge, detail)
-        } else {
-            Problem::too_many(detail)
-        })
-    }
-}
-
-impl Drop for Spooled {
-    fn drop(&mut self) {
-        self.usage.spooled_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
 }
 
 impl Caller {
@@ -151,11 +83,11 @@ impl Caller {
             federate: true,
             monitor: false,
             limits,
-            usage: Arc::default(),
+            account: Arc::default(),
         }
     }
 
-    pub(super) fn of(token: Token, defaults: Limits, usage: Arc<Usage>) -> Caller {
+    pub(super) fn of(token: Token, defaults: Limits, account: Arc<Account>) -> Caller {
         let databases = token.grant();
         let is_confined = matches!(token.databases, Some(Databases::Only(_)));
         let Token { name, role, read, write, federate, monitor, limits: own, .. } = token;
@@ -179,23 +111,19 @@ impl Caller {
             federate,
             monitor,
             limits,
-            usage,
+            account,
         }
     }
 
     /// The same rights for a user, who has a name and limits of their own.
-    pub(super) fn for_user(&self, name: Name, user: User, usage: Arc<Usage>) -> Caller {
-        Caller { token: Some(name), holder: Holder::User(Arc::new(user)), usage, ..self.clone() }
+    pub(super) fn for_user(&self, name: Name, user: User, account: Arc<Account>) -> Caller {
+        Caller { token: Some(name), holder: Holder::User(Arc::new(user)), account, ..self.clone() }
     }
 
     /// The same rights for one anonymous request. It only reads, whatever the file of tokens says.
     pub(super) fn for_visit(&self, visit: Visit) -> Caller {
         let holder = Holder::Anonymous(Arc::new(visit));
         Caller { holder, role: ClientRole::Reader, federate: false, monitor: false, ..self.clone() }
-    }
-
-    pub(super) fn usage(&self) -> Arc<Usage> {
-        self.usage.clone()
     }
 
     pub fn is_anonymous(&self) -> bool {
@@ -210,31 +138,52 @@ impl Caller {
         }
     }
 
-    /// Admits a request, or refuses it at once.
-    pub fn enter(&self) -> Result<Slot, Problem> {
-        let running = self.usage.requests.fetch_add(1, Ordering::Relaxed);
-        let slot = Slot { usage: self.usage.clone(), _holder: self.holder.clone() };
-        if running < self.limits.queries {
-            return Ok(slot);
+    /// Whether it may do in a database what another caller may.
+    pub(super) fn has_rights_of(&self, other: &Caller, database: Option<&DatabaseName>) -> bool {
+        let has_role = other.is_anonymous() || (self.role >= other.role && self.monitor == other.monitor);
+        let has_database = database.map_or(self.databases == other.databases, |name| self.databases.allows(name));
+        let [written, other_written] = [self, other].map(|caller| caller.write.as_ref().or(caller.read.as_ref()));
+        has_role
+            && has_database
+            && includes(self.read.as_ref(), other.read.as_ref())
+            && includes(written, other_written)
+    }
+
+    /// Its rights on graphs, and its limit of memory.
+    pub fn scope(&self) -> Scope {
+        let (read, write) = (self.read.clone(), self.write.clone());
+        Scope { dataset: None, read, write, memory_bytes: self.limits.memory_bytes }
+    }
+
+    /// The same statement with all rights and limits of this caller, and within its share of each api node.
+    pub fn own(&self, statement: Statement) -> Statement {
+        let scope = Scope { dataset: statement.scope.dataset.clone(), ..self.scope() };
+        let mut statement = statement.scope(scope);
+        if let Some(token) = &self.token {
+            statement = statement.tenant(token.clone());
         }
-        Err(Problem::too_many(format!("{self} runs at most {} at once. Retry when one has ended", self.limits.queries)))
+        if !self.federate {
+            statement = statement.forbid_federation();
+        }
+        if self.protects_settings() { statement.protect_settings() } else { statement }
     }
 
-    /// The shares of scarce work that it must stay within, smallest first.
-    pub fn shares(&self) -> impl Iterator<Item = &Shares> {
-        let of_address = match &self.holder {
-            Holder::Anonymous(visit) => Some(visit.shares()),
-            _ => None,
-        };
-        of_address.into_iter().chain(&self.usage.shares)
+    /// The rights that the commit of an open transaction checks.
+    pub fn commit_options(&self) -> CommitOptions {
+        CommitOptions { scope: self.scope(), protects_settings: self.protects_settings() }
     }
 
-    /// Begins to count a temporary file.
-    pub fn spool(&self) -> Spooled {
-        let all_bytes_max = self.limits.body_bytes;
-        // One address gets a quarter.
-        let parts = if self.is_anonymous() { 4 * visitors::RUNNING_MAX } else { 1 };
-        Spooled { usage: self.usage.clone(), bytes: 0, bytes_max: all_bytes_max / u64::from(parts), all_bytes_max }
+    fn protects_settings(&self) -> bool {
+        self.role < ClientRole::Admin
+    }
+
+    /// A client that acts for it. The history names it as the writer.
+    pub fn client(&self, cluster: Client) -> Client {
+        match &self.token {
+            Some(token) if self.has(Right::ChangeShapes) => cluster.on_behalf_of_admin(token.clone()),
+            Some(token) => cluster.on_behalf_of(token.clone()),
+            None => cluster,
+        }
     }
 }
 
@@ -247,4 +196,9 @@ impl std::fmt::Display for Caller {
             (Holder::Bearer, None) => f.write_str("this gateway"),
         }
     }
+}
+
+/// Whether some graphs include some others. None stands for all.
+fn includes(own: Option<&GraphSet>, other: Option<&GraphSet>) -> bool {
+    own.is_none_or(|own| other.is_some_and(|other| own.default >= other.default && own.named.is_superset(&other.named)))
 }

@@ -1,6 +1,6 @@
 //! All callers that a gateway knows, from its file of tokens. The file is read again each second.
 
-use super::caller::{Caller, Limits, Usage};
+use super::caller::{Caller, Limits};
 use super::provider::{Provider, Source};
 use super::users::Listed;
 use crate::tokens::{self, Credential, Token, TokensError};
@@ -98,8 +98,8 @@ impl Reader {
         for token in tokens {
             let credential = token.credential.clone();
             // Requests that are running go on counting.
-            let usage = self.last.callers.get(&credential).map(|caller| caller.usage());
-            let caller = Caller::of(token, self.limits, usage.unwrap_or_else(|| Arc::new(Usage::of_token())));
+            let account = self.last.callers.get(&credential).map(|caller| caller.account.clone());
+            let caller = Caller::of(token, self.limits, account.unwrap_or_default());
             if let Credential::Issuer(issuer) = credential {
                 let provider = self.provider(&issuer, &directory);
                 directory.issuers.push(Listed { issuer, provider, rights: caller });

@@ -4,7 +4,7 @@
 //! for a day, also in a file for the next start.
 
 use super::jwt::{Jwt, Keys};
-use crate::problem::Problem;
+use crate::http::problem::Problem;
 use crate::tokens::{self, check_provider_url};
 use beam_web::Web;
 use beam_wire::Code;

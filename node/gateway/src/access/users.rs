@@ -1,11 +1,12 @@
 //! The users of identity providers. Each gets the rights of the first token that matches their JWT, and limits of their own.
 
-use super::caller::{Caller, Usage};
+use super::account::Account;
+use super::caller::Caller;
 use super::in_use::InUse;
 use super::jwt::Jwt;
 use super::provider::Provider;
-use crate::key::fingerprint;
-use crate::problem::Problem;
+use crate::http::problem::Problem;
+use crate::pipeline::key::fingerprint;
 use crate::tokens::Issuer;
 use beam_wire::Name;
 use beam_wire::env::Env;
@@ -37,7 +38,7 @@ pub struct User {
 
 /// What each user uses now.
 #[derive(Default)]
-pub struct Users(InUse<u128, Usage>);
+pub struct Users(InUse<u128, Account>);
 
 impl Users {
     /// The caller who presents a JWT.
@@ -51,7 +52,7 @@ impl Users {
         let name = NAME_CLAIMS.iter().find_map(|claim| jwt.text(claim)).unwrap_or(subject);
         let token = rights.token.clone();
         let user = User { id, issuer: issuer.url.clone(), subject: subject.into(), name: name.into(), token };
-        Ok(rights.for_user(short_name(name, id), user, self.0.get(id, Usage::of_token)))
+        Ok(rights.for_user(short_name(name, id), user, self.0.get(id, Account::default)))
     }
 }
 

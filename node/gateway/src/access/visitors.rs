@@ -5,7 +5,7 @@
 
 use super::caller::Limits;
 use super::in_use::InUse;
-use crate::problem::Problem;
+use crate::http::problem::Problem;
 use crate::share::Shares;
 use beam_wire::env::Env;
 use std::net::{IpAddr, Ipv6Addr};

@@ -2,8 +2,8 @@
 
 use super::reader::{Reader, lexical, values};
 use super::tools::{Arguments, LANGUAGE};
+use crate::http::problem::Problem;
 use crate::label_properties::NAMES;
-use crate::problem::Problem;
 use beam_wire::Term;
 use std::collections::BTreeMap;
 

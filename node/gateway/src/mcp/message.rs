@@ -1,8 +1,8 @@
 //! JSON-RPC 2.0 as MCP uses it: requests of both eras of the protocol, results and errors.
 
-use crate::body::{self, Response, header};
-use crate::encoding::Coding;
-use crate::problem::Problem;
+use crate::http::body::{self, Response, header};
+use crate::http::encoding::Coding;
+use crate::http::problem::Problem;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::{HeaderMap, StatusCode};
 use serde_json::{Value, json};

@@ -1,6 +1,7 @@
 //! The text of a result: its version, the prefixes that it uses, and tables whose terms can be pasted into SPARQL.
 
 use super::labels::Labels;
+use crate::pipeline::write::Written;
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::readable::is_invisible;
 use beam_wire::Version;
@@ -36,6 +37,8 @@ pub struct Output<'a> {
 
 /// What a tool returns.
 pub struct Finished {
+    /// Set by a tool that has written.
+    pub written: Option<Written>,
     pub text: String,
     /// The version that was read or written.
     pub version: Version,
@@ -131,12 +134,12 @@ impl<'a> Output<'a> {
             text += "\nThe literals that are followed by … are truncated at 8 KiB. Read the rest with SUBSTR.\n";
         }
         let limit = match self.reached {
-            None => return Finished { text, version: self.version },
+            None => return Finished { text, version: self.version, written: None },
             Some(Limit::Rows) => format!("{ROWS_MAX} rows"),
             Some(Limit::Bytes) => format!("{} KiB, after {} rows", BYTES_MAX >> 10, self.rows),
         };
         text += &format!("\nThis result is truncated: it stops at {limit}, and there are more. {advice}\n");
-        Finished { text, version: self.version }
+        Finished { text, version: self.version, written: None }
     }
 
     fn add(&mut self, line: Line<'a>) {

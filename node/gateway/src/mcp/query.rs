@@ -4,10 +4,10 @@ use super::labels::Labels;
 use super::output::{Cell, Finished, Output};
 use super::reader::visible_prefixes;
 use super::tools::{AT, Argument, Arguments, BINDINGS, Kind, Operation, Tool};
-use crate::exchange::Exchange;
-use crate::problem::Problem;
-use crate::sparql;
-use crate::version::Reading;
+use crate::http::problem::Problem;
+use crate::pipeline::exchange::Exchange;
+use crate::pipeline::read;
+use crate::protocols::sparql;
 use beam_client::Shape;
 use beam_engine::{Request, Written};
 use beam_wire::Position;
@@ -30,7 +30,7 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
     let text = arguments.text("query").unwrap_or_default();
     check_local(text)?;
     let statement = sparql::query_statement(exchange, text).await?.forbid_federation();
-    let position = Reading::of(exchange, None::<()>).await?.position;
+    let position = read::position(exchange).await?;
     let client = exchange.client()?;
     let mut answer = match client.query_statement(&statement, position).await {
         Ok(answer) => answer,

@@ -4,14 +4,14 @@
 //! first query, whose version the others then read.
 
 use super::output::shorten;
-use crate::exchange::Exchange;
-use crate::problem::Problem;
+use crate::http::problem::Problem;
+use crate::pipeline::exchange::Exchange;
+use crate::pipeline::read::{position, resolve};
+use crate::protocols::sparql;
 use crate::rights::Right;
-use crate::sparql;
-use crate::version::{Reading, resolve};
 use beam_client::{Row, Settings, Statement};
 use beam_engine::Request;
-use beam_rdf::prefixes::Prefixes;
+use beam_rdf::prefixes::{Prefixes, SCHEMES};
 use beam_wire::{Position, Term, Version};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ impl<'e> Reader<'e> {
     /// Finds the version that the call names, if the caller may read it.
     pub async fn open(exchange: &'e Exchange<'e>) -> Result<Reader<'e>, Problem> {
         let deadline = exchange.env().now() + exchange.timeout()?;
-        let position = Reading::of(exchange, None::<()>).await?.position;
+        let position = position(exchange).await?;
         let version = resolve(exchange, position).await?.version;
         let settings = exchange.known.settings(&exchange.client()?, version).await?;
         let prefixes = visible_prefixes(exchange, &settings);
@@ -98,7 +98,9 @@ impl<'e> Reader<'e> {
 /// The common prefixes, and those of the database if the caller may see them.
 pub fn visible_prefixes(exchange: &Exchange<'_>, settings: &Settings) -> Prefixes {
     if exchange.caller.has(Right::ReadPrefixes) {
-        Prefixes::of_database(&settings.prefixes)
+        // Any writer may add a prefix with the name of a scheme, which would hide the IRIs of that scheme.
+        let is_scheme = |name: &str| name == "urn" || SCHEMES.contains(&name);
+        Prefixes::of_database(&settings.prefixes.clone().into_iter().filter(|(name, _)| !is_scheme(name)).collect())
     } else {
         Prefixes::common()
     }

@@ -2,14 +2,13 @@
 
 use super::message::{Era, Fault, HANDSHAKE_REVISIONS, Message, REVISION, Reply};
 use super::tools;
-use crate::body::{self, Incoming, Response, SizeLimit, empty};
-use crate::encoding::Coding;
-use crate::exchange::Exchange;
-use crate::problem::Problem;
-use crate::version::resolve;
+use crate::http::body::{self, Incoming, Response, SizeLimit, empty};
+use crate::http::encoding::Coding;
+use crate::http::problem::Problem;
+use crate::pipeline::exchange::Exchange;
+use crate::pipeline::read::resolve;
 use beam_wire::Position;
-use futures::TryStreamExt;
-use hyper::{Method, StatusCode};
+use hyper::StatusCode;
 use serde_json::{Value, json};
 
 /// No assistant writes more, and a text of this size can be searched on a thread of the network.
@@ -33,13 +32,10 @@ pub enum Mcp {
 }
 
 /// Answers a request to `/mcp`. Only what is wrong with HTTP is an error: faults of JSON-RPC and failures of tools are responses.
-pub(crate) async fn serve(exchange: &mut Exchange<'_>, body: Incoming, mcp: Mcp) -> Result<Response, Problem> {
-    if exchange.head.method != Method::POST {
-        return Err(Problem::method("POST"));
-    }
+pub(crate) async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+    let mcp = exchange.gateway.mcp;
     // Other parameters of `/sparql` would change the queries that the tools make.
     exchange.parameters.only(&["timeout"])?;
-    let _slot = exchange.caller.enter()?;
     let content = read_body(exchange, body).await?;
 
     let Message { reply, method, parameters } = match Message::parse(content, &exchange.head.headers) {
@@ -76,8 +72,7 @@ async fn read_body(exchange: &Exchange<'_>, body: Incoming) -> Result<Vec<u8>, P
     let advice = "send long queries and updates to /sparql";
     let limit = SizeLimit { bytes: BODY_BYTES_MAX.min(exchange.caller.limits.body_bytes), advice };
     let coding = Coding::of_request(headers)?;
-    let receiving = body::chunks(body, limit)?.map_ok(Vec::from).try_concat();
-    let content = exchange.receive(exchange.timeout()?, receiving).await?;
+    let content = exchange.short_body(body, limit).await?;
 
     let content = if coding == Coding::Identity { content } else { coding.decode(&content, limit.bytes + 1)? };
     limit.check(content.len() as u64)?;

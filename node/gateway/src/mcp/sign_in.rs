@@ -1,9 +1,9 @@
 //! Tells a client at which identity provider it gets a token: OAuth 2.0 Protected Resource Metadata (RFC 9728).
 
 use crate::access::Access;
-use crate::body::{Response, json};
-use crate::problem::Problem;
-use crate::route::Address;
+use crate::http::body::{Response, json};
+use crate::http::problem::Problem;
+use crate::routes::Address;
 use beam_wire::DatabaseName;
 use hyper::header::{HeaderValue, WWW_AUTHENTICATE};
 use hyper::http::request::Parts;

@@ -5,17 +5,15 @@ use super::output::{Finished, ROWS_MAX, beginning};
 use super::serve::Mcp;
 use super::{describe, query, schema, search, update};
 use crate::access::Caller;
-use crate::archived;
-use crate::body::Response;
-use crate::exchange::Exchange;
-use crate::problem::Problem;
+use crate::http::body::Response;
+use crate::http::problem::Problem;
+use crate::pipeline::exchange::Exchange;
+use crate::pipeline::read::Session;
 use crate::rights::Right;
-use crate::version::Session;
 use beam_wire::Code;
 use futures::future::BoxFuture;
 use http_body_util::BodyExt;
 use serde_json::{Map, Value, json};
-use std::pin::pin;
 
 /// The message of an error may quote an argument of any length.
 const DETAIL_BYTES_MAX: usize = 8 << 10;
@@ -124,25 +122,23 @@ async fn run(
 
     let exchange = &*exchange;
     let session = Session::of(exchange)?;
-    let answering = async {
-        let Finished { text, version } = (tool.run)(exchange, arguments).await?;
-        let mut result = json!({ "content": [{ "type": "text" }], "isError": false });
-        result["content"][0]["text"] = text.into();
-        let response = session.label(reply.result(result)?, version);
-        match tool.operation {
-            Operation::Query => Ok(response),
-            Operation::Update => Box::pin(archived::wait(exchange, version, response)).await,
-        }
-    };
     match tool.operation {
-        Operation::Update => answering.await,
-        Operation::Query if tool.name == query::TOOL.name => {
-            exchange.running.run(exchange, subject, pin!(answering)).await
-        }
-        Operation::Query => {
-            exchange.running.run(exchange, &format!("# MCP: {} {subject:.200}", tool.name), pin!(answering)).await
-        }
+        Operation::Update => {}
+        Operation::Query if tool.name == query::TOOL.name => exchange.ticket.set_query(subject),
+        Operation::Query => exchange.ticket.set_query(&format!("# MCP: {} {subject:.200}", tool.name)),
     }
+    let other_texts = tool.arguments[1..].iter().filter(|own| own.name != AT.name);
+    exchange.record.select(other_texts.filter_map(|own| Some((own.name, arguments.text(own.name)?))));
+
+    // An assistant reads the end of its call as the failure of the tool.
+    let Finished { text, version, written } = exchange.ticket.unless_ended((tool.run)(exchange, arguments)).await?;
+    let mut result = json!({ "content": [{ "type": "text" }], "isError": false });
+    result["content"][0]["text"] = text.into();
+    let response = reply.result(result)?;
+    Ok(match written {
+        Some(written) => written.label(response),
+        None => session.label(response, version),
+    })
 }
 
 /// The result of a tool that has failed. The assistant reads it, and can correct its call.

@@ -3,12 +3,12 @@
 use super::output::Finished;
 use super::query::check_local;
 use super::tools::{Argument, Arguments, BINDINGS, Kind, Operation, Tool};
-use crate::exchange::Exchange;
-use crate::precondition::Subject;
-use crate::problem::Problem;
-use crate::write::Write;
-use crate::{archived, sparql};
-use beam_client::{Effect, UpdateReport};
+use crate::http::problem::Problem;
+use crate::pipeline::conditional::Committed;
+use crate::pipeline::exchange::Exchange;
+use crate::pipeline::write::{Change, write};
+use crate::protocols::sparql;
+use beam_client::Effect;
 use beam_engine::Request;
 use beam_wire::DatabaseName;
 
@@ -36,37 +36,28 @@ const NO_CHANGE: &str = "Nothing changed: inserted 0, deleted 0.";
 async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished, Problem> {
     let text = arguments.text("update").unwrap_or_default();
     check_local(text)?;
-    let write = Write::of(exchange, Subject::Database)?;
-    if !write.is_plain() {
-        let detail =
-            "MCP takes no Idempotency-Key and no precondition. Nothing was changed: send this update to /sparql";
-        return Err(Problem::invalid(detail));
-    }
-    archived::check(exchange).await?;
-
     let statement = sparql::statement(exchange, Request::Update, text)?.forbid_federation();
-    let report = match exchange.client()?.update_with_report(&statement, write.session.0, true).await {
-        Ok(report) => report,
-        Err(error) => return Err(sparql::explain(exchange, Request::Update, text, error).await),
+    let written = match write(exchange, Change::CountedUpdate(&statement)).await {
+        Ok(written) => written,
+        Err(problem) => return Err(sparql::explain(exchange, Request::Update, text, problem).await),
     };
 
-    let version = report.outcome.version;
-    let mut text = format!("Version {version}\n{}\n", summary(&report, exchange.database));
-    if let Some(notice) = report.notice {
+    let Committed { version, notice, .. } = &written.committed;
+    let mut text = format!("Version {version}\n{}\n", summary(&written.committed, exchange.database));
+    if let Some(notice) = notice {
         text += &format!("{:.2000}\n", notice.to_string());
     }
-    Ok(Finished { text, version })
+    Ok(Finished { text, version: *version, written: Some(written) })
 }
 
-fn summary(report: &UpdateReport, database: &DatabaseName) -> String {
+fn summary(committed: &Committed, database: &DatabaseName) -> String {
     // An update without effect returns the version that it has read. A revert of that version would undo another's write.
-    let counts = match report.effect {
+    let counts = match committed.effect {
         Some(Effect { inserted: 0, deleted: 0, .. }) => return NO_CHANGE.to_owned(),
-        _ if report.outcome.attempts == 0 => return NO_CHANGE.to_owned(),
         Some(Effect { inserted, deleted, exact: true }) => format!("inserted {inserted}, deleted {deleted}"),
         Some(Effect { inserted, deleted, .. }) => format!("inserted at most {inserted}, deleted at most {deleted}"),
         None => "the facts were not counted".to_owned(),
     };
     let option = if database.is_default() { String::new() } else { format!(" --database {database}") };
-    format!("Committed: {counts}.\nTo undo it: beam revert {}{option}", report.outcome.version)
+    format!("Committed: {counts}.\nTo undo it: beam revert {}{option}", committed.version)
 }

@@ -1,21 +1,18 @@
 //! Which graphs an update would empty, so that the page can ask before it runs the update.
 
-use crate::body::{Incoming, Response, json};
-use crate::exchange::Exchange;
-use crate::problem::Problem;
-use crate::rights::Right;
+use crate::http::body::{Incoming, Response, json};
+use crate::http::problem::Problem;
+use crate::pipeline::exchange::Exchange;
+use crate::protocols::sparql;
 use crate::share::Work;
-use crate::sparql;
 use beam_engine::{Emptied, QueryError, Request, Text};
 use beam_wire::env::Control;
 use serde_json::{Value, json};
 
 /// Parses the update in the body, and does not run it.
-pub(super) async fn emptied(mut exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
-    exchange.caller.require(Right::Write)?;
-    let _slot = exchange.caller.enter()?;
-    let _long_text = sparql::read_body(&mut exchange, body).await?;
-    let Some((Request::Update, text)) = sparql::operation(&exchange)? else {
+pub async fn emptied(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+    let _long_text = sparql::read_body(exchange, body).await?;
+    let Some((Request::Update, text)) = sparql::operation(exchange)? else {
         return Err(Problem::invalid("only an update empties graphs: send one as application/sparql-update"));
     };
     let _permit = exchange.permit(Work::Parse).await?;
@@ -23,7 +20,7 @@ pub(super) async fn emptied(mut exchange: Exchange<'_>, body: Incoming) -> Resul
     let base = exchange.url("sparql");
     let env = exchange.env().clone();
     let control = Control::default();
-    let limits = sparql::limits(&exchange, control.clone());
+    let limits = sparql::limits(exchange, control.clone());
     let parsing = Box::pin(async move {
         let update = Text { base: Some(&base), ..Text::new(&text) }.update(&limits, &env).await?;
         Ok::<_, QueryError>(update.emptied())

@@ -2,13 +2,13 @@
 //!
 //! All of them read one graph, or all of them. So a token with rights on some graphs must name one.
 
-use crate::body::{Incoming, Response, json};
-use crate::creation;
-use crate::exchange::Exchange;
-use crate::problem::Problem;
+use crate::http::body::{Incoming, Response, json};
+use crate::http::problem::Problem;
+use crate::pipeline::creation;
+use crate::pipeline::exchange::Exchange;
+use crate::pipeline::read::{parse_when, resolve};
+use crate::pipeline::write::{Change, write};
 use crate::rights::Right;
-use crate::share::Work;
-use crate::version::parse_when;
 use beam_client::{
     Client, DEFAULT_GRAPH, HistoryPage, LoadId, LoadSpan, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When,
 };
@@ -17,7 +17,6 @@ use beam_wire::command::Builder;
 use beam_wire::message::history::HISTORY_MAX;
 use beam_wire::term::TermError;
 use beam_wire::{Code, Position, Term, Version};
-use http_body_util::{BodyExt, Limited};
 use serde_json::{Value, json};
 use std::str::FromStr;
 
@@ -27,9 +26,7 @@ const LIMIT: u32 = 100;
 const DIFFERENCE_BYTES_MAX: usize = 4 << 20;
 
 /// The newest transactions after `since` up to `until`, also with one row for each load. `page` continues those rows.
-pub(super) async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let _slot = exchange.caller.enter()?;
-    let _permit = exchange.permit(Work::History).await?;
+pub async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
     let first_readable = creation::first_readable(exchange).await?;
     let after = match when(exchange, "since")? {
@@ -55,9 +52,7 @@ pub(super) async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 }
 
 /// The first facts in which the versions `after` and `until` differ, or that a `load` has changed.
-pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let _slot = exchange.caller.enter()?;
-    let _permit = exchange.permit(Work::History).await?;
+pub async fn difference(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
     let load = parsed(exchange, "load")?;
     let (after, until) = versions(exchange, &client, load).await?;
@@ -77,17 +72,14 @@ pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Prob
 
 /// Undoes what has changed between the versions `after` and `until`, or what a `load` has changed.
 /// With `plan=true`, it only says what that would change.
-pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+pub async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let (caller, subset) = (&exchange.caller, readable_subset(exchange)?);
-    caller.require(Right::Write)?;
     if let Some(graph) = named_graph(&subset, Right::WriteAll, exchange)? {
-        caller.may_write(graph)?;
+        exchange.may_write(graph)?;
     }
-    let _slot = caller.enter()?;
-    let _permit = exchange.permit(Work::History).await?;
     // To overlook `plan` or `graph` would undo more than the caller wants.
     exchange.parameters.only(&["after", "until", "load", "graph", "subject", "plan", "conflicts", "timeout"])?;
-    if Limited::new(body, 0).collect().await.is_err() {
+    if exchange.has_content(body).await? {
         return Err(Problem::invalid("a revert takes no body: put its parameters into the URL"));
     }
     let on_conflict = match exchange.parameters.one("conflicts")? {
@@ -101,32 +93,66 @@ pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
     let is_plan = exchange.parameters.switch("plan")?.unwrap_or(false);
     let load = parsed(exchange, "load")?;
     let (after, until) = versions(exchange, &exchange.client()?, load).await?;
-    let client = exchange.client_within(caller.limits.transfer_timeout);
-    let plain = Revert { after, until, subset, on_conflict };
-    let mut revert = plain.clone();
-    if caller.has(Right::ChangeSettings) && caller.has(Right::ChangeShapes) {
-        revert.subset = revert.subset.with_settings();
+    let client = &exchange.client_within(caller.limits.transfer_timeout);
+    let mut revert = Revert { after, until, subset, on_conflict };
+
+    let (mut reverted, mut written) = (None, None);
+    if is_plan {
+        reverted = Some(send(exchange, client, load, &mut revert, true).await?);
+    } else {
+        let reverting = async {
+            let reverted = reverted.insert(send(exchange, client, load, &mut revert, false).await?);
+            match reverted.version {
+                Some(version) => Ok(version),
+                None if reverted.conflicts > 0 && on_conflict == OnConflict::Refuse => Err(has_conflicts()),
+                // As for an update without effect, the version is one that needs no change.
+                None => Ok(resolve(exchange, Position::AtLeast(until)).await?.version),
+            }
+        };
+        written = Some(write(exchange, Change::Call(Box::pin(reverting))).await?);
     }
 
-    let mut reverted = send(&client, load, &revert, is_plan).await?;
-    // An api node of an earlier release finds nothing in a subset with the settings.
-    let found_nothing = matches!(reverted, Reverted { version: None, inserted: 0, deleted: 0, conflicts: 0, .. });
-    if found_nothing && revert != plain {
-        revert = plain;
-        reverted = send(&client, load, &revert, is_plan).await?;
-    }
-    if !is_plan && reverted.version.is_none() && reverted.conflicts > 0 && on_conflict == OnConflict::Refuse {
-        let detail = "nothing was changed, because later transactions have changed the same values: see them with plan=true, and \
-                      choose conflicts=skip or conflicts=force";
-        return Err(Problem::of_code(Code::Conflict, detail));
-    }
-    let mut document = documents::reverted(&reverted).map_err(not_rdf)?;
+    let mut document = documents::reverted(&reverted.expect("it was planned or made")).map_err(not_rdf)?;
     let will_undo_all = is_plan && client.reverts_settings(&revert);
-    document["not_undone"] = if will_undo_all { json!([]) } else { not_undone(&client, load, &revert).await };
-    Ok(json(&document))
+    document["not_undone"] = if will_undo_all { json!([]) } else { not_undone(client, load, &revert).await };
+    Ok(written.map_or_else(|| json(&document), |written| written.label(json(&document))))
 }
 
-async fn send(client: &Client, load: Option<LoadId>, revert: &Revert, is_plan: bool) -> Result<Reverted, Problem> {
+fn has_conflicts() -> Problem {
+    let detail = "nothing was changed, because later transactions have changed the same values: see them with plan=true, and \
+                  choose conflicts=skip or conflicts=force";
+    Problem::of_code(Code::Conflict, detail)
+}
+
+/// Plans or makes a revert. That of an admin gets the settings and the shapes, if the api node knows how.
+async fn send(
+    exchange: &Exchange<'_>,
+    client: &Client,
+    load: Option<LoadId>,
+    revert: &mut Revert,
+    is_plan: bool,
+) -> Result<Reverted, Problem> {
+    let with_settings = Revert { subset: revert.subset.clone().with_settings(), ..revert.clone() };
+    if exchange.caller.has(Right::ChangeSettings)
+        && exchange.caller.has(Right::ChangeShapes)
+        && with_settings != *revert
+    {
+        let reverted = send_as_it_is(client, load, &with_settings, is_plan).await?;
+        // An api node of an earlier release finds nothing in a subset with the settings.
+        if !matches!(reverted, Reverted { version: None, inserted: 0, deleted: 0, conflicts: 0, .. }) {
+            *revert = with_settings;
+            return Ok(reverted);
+        }
+    }
+    send_as_it_is(client, load, revert, is_plan).await
+}
+
+async fn send_as_it_is(
+    client: &Client,
+    load: Option<LoadId>,
+    revert: &Revert,
+    is_plan: bool,
+) -> Result<Reverted, Problem> {
     Ok(if is_plan { client.plan_revert_of(load, revert).await? } else { client.revert_of(load, revert, drop).await? })
 }
 

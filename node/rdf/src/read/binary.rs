@@ -1,13 +1,13 @@
 //! Reads RDF4J's [binary RDF](crate::binary), in versions 1 and 2.
 //!
 //! A document has no lines, so an error names the offset of its record. Nothing shows where the next record begins, so every error
-//! ends the document. The exception is a whole statement that fails only [`check_well_formed`].
+//! ends the document. The exception is a whole statement that fails only [`check_well_formed`](super::check_well_formed).
 //!
 //! No length or number in the input decides what is allocated. A string grows as its bytes arrive, the declared values are in a map,
 //! and all of them count against the [`Budget`].
 
 use super::budget::{Budget, Excess, FACT_BYTES};
-use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, check_well_formed, fact_too_large};
+use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, fact_too_large};
 use crate::binary::{MAGIC, record, value};
 use crate::convert::beginning;
 use crate::label;
@@ -91,7 +91,8 @@ impl<R: BufRead + Send> Parser for Binary<R> {
             let placed = |message: String| format!("binary RDF at byte {offset}: {message}");
             if let Some(quad) = self.record().map_err(|fault| Invalid::fatal(None, placed(fault.to_string())))? {
                 found_bytes += FACT_BYTES + self.record_bytes;
-                let checked = quad.fact.iter().chain(&quad.graph).try_for_each(check_well_formed);
+                let checked =
+                    quad.fact.iter().chain(&quad.graph).try_for_each(|term| self.budget.odd_terms.check(term));
                 let skippable =
                     |message| Invalid { place: None, message: placed(message), skipped: Some(String::new()) };
                 found.push(checked.map(|()| quad).map_err(skippable));

@@ -4,7 +4,7 @@
 //! and [`Facts`] counts what comes out. Work is counted in steps: one step is about the time to copy or check one byte. A text earns
 //! steps with each of its bytes, so parsing takes linear time, or is refused.
 
-use super::{Allowance, Quad};
+use super::{Allowance, OddTerms, Options, Quad};
 use beam_wire::Term;
 use beam_wire::env::Sizes;
 use std::cell::Cell;
@@ -57,11 +57,13 @@ pub(super) struct Budget {
     /// Text that counts in addition to the document's own.
     included_bytes: Cell<usize>,
     pub(super) sizes: Sizes,
+    pub(super) odd_terms: OddTerms,
 }
 
 impl Budget {
-    pub(super) fn new(allowance: Allowance, sizes: Sizes) -> Budget {
-        Budget { allowance, steps_spent: Cell::new(0), included_bytes: Cell::new(0), sizes }
+    pub(super) fn new(allowance: Allowance, options: &Options) -> Budget {
+        let (sizes, odd_terms) = (options.sizes.clone(), options.odd_terms);
+        Budget { allowance, steps_spent: Cell::new(0), included_bytes: Cell::new(0), sizes, odd_terms }
     }
 
     pub(super) fn allowance(&self) -> &Allowance {

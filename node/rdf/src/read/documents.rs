@@ -245,7 +245,7 @@ impl Documents {
     fn binary_document(&self, bytes: Box<dyn Read + Send>) -> Document {
         let Documents { options, allowance, progress, .. } = self;
         let bytes = BufReader::new(allowance.until_cancelled(allowance.limit(bytes)));
-        let budget = Budget::new(allowance.clone(), options.sizes.clone());
+        let budget = Budget::new(allowance.clone(), options);
         let source = Source {
             is_n3: false,
             file: self.file.clone(),
@@ -255,6 +255,7 @@ impl Documents {
             labels: self.labels.clone(),
             member: self.taken,
             sizes: options.sizes.clone(),
+            odd_terms: options.odd_terms,
         };
         let parser = Box::new(Binary::new(bytes, budget, progress.clone()));
         Document { source: Arc::new(source), parser, directory: None }
@@ -330,11 +331,11 @@ impl Documents {
         let may_be_relative = !matches!(format, Format::NTriples | Format::NQuads);
         let lacks_base = base.is_none() && may_be_relative;
 
-        let budget = Budget::new(allowance.clone(), sizes.clone());
+        let budget = Budget::new(allowance.clone(), options);
         let parser: Box<dyn Parser> = match (format, evidence) {
-            (Format::NTriples, Evidence::Name) => Box::new(Lines::new(RdfFormat::NTriples, text, sizes.clone())),
+            (Format::NTriples, Evidence::Name) => Box::new(Lines::new(RdfFormat::NTriples, text, options)),
             // An export may have many triples before its first quad.
-            (Format::NTriples | Format::NQuads, _) => Box::new(Lines::new(RdfFormat::NQuads, text, sizes.clone())),
+            (Format::NTriples | Format::NQuads, _) => Box::new(Lines::new(RdfFormat::NQuads, text, options)),
             (Format::Turtle, _) => Box::new(turtle::Turtle::new(false, base, text, budget, progress.clone())),
             (Format::TriG, _) => Box::new(turtle::Turtle::new(true, base, text, budget, progress.clone())),
             (Format::RdfXml, _) => Box::new(xml::Xml::new(base, text, budget, progress.clone())),
@@ -359,6 +360,7 @@ impl Documents {
             labels: self.labels.clone(),
             member: self.taken,
             sizes,
+            odd_terms: options.odd_terms,
         };
         let directory = directory.filter(|_| options.base.is_none() && may_be_relative).and_then(url);
         Ok(Document { source: Arc::new(source), parser, directory })

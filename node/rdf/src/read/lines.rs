@@ -1,7 +1,8 @@
 //! N-Triples and N-Quads: one fact per line, so an invalid line never affects others.
 
+use super::odd_terms::{ADVICE, OddTerms};
 use super::text::{Place, Text};
-use super::{CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, PART_BYTES, Parser, Quad, ReadError, Source};
+use super::{CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, Options, PART_BYTES, Parser, Quad, ReadError, Source};
 use super::{check, nesting, plain, too_large};
 use beam_wire::env::{Size, Sizes};
 use oxrdfio::{RdfFormat, RdfParser};
@@ -12,6 +13,7 @@ const LINES_MAX: usize = 64;
 
 pub(super) struct Lines {
     sizes: Sizes,
+    odd_terms: OddTerms,
     text: Text,
     /// How much of the text consists of complete lines.
     complete_bytes: usize,
@@ -39,8 +41,9 @@ pub(crate) struct Line<'t> {
 }
 
 impl Lines {
-    pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>, sizes: Sizes) -> Lines {
-        Lines { sizes, text: Text::new(text), complete_bytes: 0, cut_bytes: 0, format }
+    pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>, options: &Options) -> Lines {
+        let (sizes, odd_terms) = (options.sizes.clone(), options.odd_terms);
+        Lines { sizes, odd_terms, text: Text::new(text), complete_bytes: 0, cut_bytes: 0, format }
     }
 
     /// The next lines, of which up to so many may have a fact; none at the end.
@@ -114,7 +117,7 @@ impl Parser for Lines {
         let complete = &self.text.bytes()[..self.complete_bytes];
         for line in numbered(complete, self.text.place().line, self.format).take(LINES_MAX) {
             end += line.text.len();
-            line.parse(&self.sizes, |each| found.push(each));
+            line.parse(&self.sizes, self.odd_terms, |each| found.push(each));
         }
         self.pass(end);
         Ok(Some(found))
@@ -149,18 +152,26 @@ impl<'t> Line<'t> {
 
     /// Calls `each` with its fact as the database gets it, or with its error.
     pub fn read(self, source: &Source, mut each: impl FnMut(Result<Quad, ReadError>)) {
-        self.parse(&source.sizes, |found| {
+        self.parse(&source.sizes, source.odd_terms, |found| {
             each(found.map_err(|invalid| source.error(invalid)).and_then(|quad| source.place(quad)));
         });
     }
 
-    fn parse(self, sizes: &Sizes, mut each: impl FnMut(Found)) {
+    fn parse(self, sizes: &Sizes, odd_terms: OddTerms, mut each: impl FnMut(Found)) {
         if let Some(quad) = self.words().and_then(plain::Words::into_quad) {
             return each(Ok(quad));
         }
         // Joined files have byte-order marks within.
         let line = self.text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(self.text);
-        match parse_line(&RdfParser::from_format(self.format), line, sizes) {
+        let parser = RdfParser::from_format(self.format);
+        let parsed = parse_line(&parser, line, sizes).or_else(|(column, message)| {
+            match (parse_line(&parser.lenient(), line, sizes), odd_terms) {
+                (Ok(quads), OddTerms::Keep) => Ok(quads),
+                (Ok(_), OddTerms::Refuse) => Err((column, message + ADVICE)),
+                (Err(_), _) => Err((column, message)),
+            }
+        });
+        match parsed {
             Ok(quads) => quads.into_iter().for_each(|quad| each(Ok(quad))),
             Err((column, message)) => each(Err(Invalid::part(Place { line: self.number, column }, message, line))),
         }

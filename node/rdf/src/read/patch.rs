@@ -18,7 +18,7 @@ mod checks;
 mod tokens;
 
 pub use changes::{Changes, Savepoint, Selection, Totals};
-pub use checks::{CHECKED, Checks, GraphCheck, Skip};
+pub use checks::{Checks, GraphCheck, Skip};
 pub use tokens::Mark;
 
 use super::{Allowance, Encoding, Quad, ReadError, compression, encoding, fact_too_large, failure};
@@ -28,7 +28,6 @@ use beam_wire::command::Builder;
 use beam_wire::env::Size;
 use beam_wire::message::api::FactChange;
 use beam_wire::settings::{DEFAULT_GRAPH, PREFIXES_MAX};
-use checks::Writer;
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read};
 use tokens::{Stop, Tokens};
@@ -48,7 +47,7 @@ const DECLARED_MAX: usize = 10 * PREFIXES_MAX;
 const PREFIX_BYTES_MAX: usize = 2048;
 
 /// How many times the limit of a body its rows may have, with all names written out. They take that room in a temporary file.
-const EXPANSION_MAX: u64 = 20;
+pub const EXPANSION_MAX: u64 = 20;
 
 /// Whether a file with these first bytes is neither compressed nor UTF-16, so that [`PatchReader::resume`] can read it.
 pub fn is_plain(first: &[u8]) -> bool {
@@ -419,8 +418,7 @@ impl PatchReader {
     }
 
     fn check(&self, change: &FactChange) -> Result<(), String> {
-        let is_of_beam = self.tokens.comment_of_beam.is_some_and(|offset| offset >= self.mark.bytes);
-        self.checks.check(change, if is_of_beam { Writer::Beam } else { Writer::Other })?;
+        self.checks.check(change)?;
 
         let FactChange { fact, graph, .. } = change;
         let bytes = Builder::bytes_of(fact, graph.as_ref());

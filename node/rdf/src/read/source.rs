@@ -1,7 +1,7 @@
 //! What all parts of one file share, on whichever thread they are parsed.
 
 use super::labels::Labels;
-use super::{Invalid, Quad, ReadError, failure};
+use super::{Invalid, OddTerms, Quad, ReadError, failure};
 use beam_wire::Term;
 use beam_wire::env::Sizes;
 use beam_wire::settings::DEFAULT_GRAPH;
@@ -22,6 +22,7 @@ pub(crate) struct Source {
     /// Its number in its archive, which keeps its blank nodes apart from those of other members.
     pub(super) member: u64,
     pub sizes: Sizes,
+    pub(super) odd_terms: OddTerms,
 }
 
 impl Source {

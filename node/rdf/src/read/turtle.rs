@@ -6,6 +6,7 @@
 
 mod parallel;
 
+use super::OddTerms;
 use super::budget::{Budget, Excess, Facts, PART_MEMORY_BYTES};
 use super::shape::{Declared, PREFIX_BYTES, Shape};
 use super::statements::{Graph, Statements};
@@ -310,7 +311,10 @@ impl Context {
     }
 
     fn parser(&self, budget: &Budget, invalid: impl Fn(String) -> Fault) -> Result<TriGParser, Fault> {
-        let mut parser = TriGParser::new();
+        let mut parser = match budget.odd_terms {
+            OddTerms::Refuse => TriGParser::new(),
+            OddTerms::Keep => TriGParser::new().lenient(),
+        };
         if let Some(base) = &self.base {
             budget.spend(base.len())?;
             parser = parser.with_base_iri(base).map_err(|error| invalid(error.to_string()))?;

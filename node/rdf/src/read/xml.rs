@@ -18,7 +18,7 @@ use super::budget::{Budget, Cost, Excess, Facts, PART_MEMORY_BYTES};
 use super::progress::PREFIX_BYTES_MAX;
 use super::text::Place;
 use super::unnamed::Unnamed;
-use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, check, nesting, too_large};
+use super::{Found, Invalid, OddTerms, PART_BYTES, Parser, Progress, Quad, check, nesting, too_large};
 use beam_wire::env::{Size, Sizes};
 use beam_wire::term::{DEPTH_MAX, Term};
 use description::{Description, Elements};
@@ -393,7 +393,11 @@ impl Xml {
 
         let slowest_steps = descriptions.iter().map(|description| description.slowest_steps).fold(1, usize::max);
         let portions = Portions { text: &document, bytes: ELEMENT_BYTES_MIN * (STEPS_PER_READ / slowest_steps).max(1) };
-        let parser = self.base.iter().try_fold(RdfXmlParser::new(), |parser, base| parser.with_base_iri(base));
+        let parser = match self.budget.odd_terms {
+            OddTerms::Refuse => RdfXmlParser::new(),
+            OddTerms::Keep => RdfXmlParser::new().lenient(),
+        };
+        let parser = self.base.iter().try_fold(parser, |parser, base| parser.with_base_iri(base));
         let parser = parser.map_err(|error| Fault::Invalid(None, error.to_string()))?;
         let mut parser = parser.for_reader(self.budget.allowance().until_cancelled(portions));
         while let Some(triple) = parser.next() {

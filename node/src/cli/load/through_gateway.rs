@@ -137,7 +137,7 @@ impl Transfer {
             |path: &PathBuf| if is_stdin(path) { "stdin".into() } else { name_in_history(&path.to_string_lossy()) };
         let names = Vec::from_iter(self.files.iter().map(name));
 
-        let upload = Upload::new(&self.gateway, &self.key, &self.destination, &names, &sent)?;
+        let upload = Upload::new(&self.gateway, &self.key, &self.destination, self.options.odd_terms, &names, &sent)?;
         let loaded = match self.destination {
             Destination::Replace(_) => replace(upload, self.options.graph.clone(), files, skip).await,
             Destination::Dataset => add(upload, files, skip).await,

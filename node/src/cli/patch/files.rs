@@ -229,7 +229,7 @@ impl OpenFile<'_> {
     fn resume_with_prefixes(&self, mark: Mark) -> Result<PatchReader> {
         let earlier = PatchReader::resume(self.from(0)?.take(mark.bytes), &self.name(), Mark::default());
         // An invalid row before the place was skipped, and reported then.
-        let mut earlier = earlier.with_checks(Checks { graph: None, skip: Some(Arc::new(|_| Ok(()))) });
+        let mut earlier = earlier.with_checks(Checks { skip: Some(Arc::new(|_| Ok(()))), ..Checks::default() });
         let mut ignored = Changes::new(MEMORY_BYTES);
         while earlier.read_block(&mut ignored)? == Block::Complete {
             ignored.restore(Default::default())?;

@@ -3,14 +3,14 @@
 use crate::cli::logging::note;
 use crate::load::skipped::Skipped;
 use anyhow::anyhow;
-use beam_rdf::read::ReadError;
 use beam_rdf::read::patch::{Checks, Skip};
+use beam_rdf::read::{OddTerms, ReadError};
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The checks of all readers. With a list, they skip invalid rows.
-pub fn checks(list: Option<Skipped>) -> Checks {
-    Checks { graph: Some(check_graph), skip: list.map(reporter) }
+pub fn checks(list: Option<Skipped>, odd_terms: OddTerms) -> Checks {
+    Checks { graph: Some(check_graph), skip: list.map(reporter), odd_terms }
 }
 
 fn check_graph(iri: &str) -> Result<(), String> {

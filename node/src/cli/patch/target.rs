@@ -2,10 +2,12 @@
 
 use crate::cli::Exit;
 use crate::cli::logging::note;
+use crate::cli::odd_terms;
 use crate::cli::remote::{Failure, Gateway, Request, json, version_of};
 use anyhow::{Result, anyhow};
 use beam_client::{Advance, BulkTransaction, Client, ClientError, FactChange, Version};
-use beam_rdf::read::patch::{CHECKED, Changes, MEDIA_TYPE};
+use beam_rdf::read::OddTerms;
+use beam_rdf::read::patch::{Changes, MEDIA_TYPE};
 use beam_rdf::write::patch::PatchWriter;
 use beam_wire::env::Env;
 use beam_wire::settings::check_prefix;
@@ -26,7 +28,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 pub enum Target<'a> {
     /// With the time that a commit may take.
     Nodes(&'a Client, Duration),
-    Gateway(&'a Gateway),
+    Gateway(&'a Gateway, OddTerms),
 }
 
 /// An error after which the same work may succeed.
@@ -42,7 +44,7 @@ impl Target<'_> {
     pub fn env(&self) -> &Env {
         match self {
             Target::Nodes(client, _) => client.env(),
-            Target::Gateway(gateway) => gateway.env(),
+            Target::Gateway(gateway, _) => gateway.env(),
         }
     }
 
@@ -55,7 +57,10 @@ impl Target<'_> {
                 keep_prefixes(client, prefixes).await;
                 Ok(version)
             }
-            Target::Gateway(gateway) => committed(gateway, gateway.write(request(gateway, changes, &[])?).await?).await,
+            Target::Gateway(gateway, odd_terms) => {
+                let parameters = Vec::from_iter(odd_terms::parameter(*odd_terms));
+                committed(gateway, gateway.write(request(gateway, changes, &parameters)?).await?).await
+            }
         }
     }
 
@@ -67,7 +72,7 @@ impl Target<'_> {
         }
         match self {
             Target::Nodes(client, _) => Ok(client.source_position(source).await.map_err(of_nodes)?.1),
-            Target::Gateway(gateway) => {
+            Target::Gateway(gateway, _) => {
                 let request = gateway.request(Method::GET, gateway.url("outcome", &[("source", source)]));
                 let response = gateway.read(request).await.map_err(of_gateway)?;
                 Ok(json::<Outcome>(gateway, response).await?.position)
@@ -88,8 +93,9 @@ impl Target<'_> {
                 }
                 Ok(version)
             }
-            Target::Gateway(gateway) => {
+            Target::Gateway(gateway, odd_terms) => {
                 let mut parameters = vec![("source", advance.source.as_str()), ("to", &advance.to)];
+                parameters.extend(odd_terms::parameter(*odd_terms));
                 parameters.extend(advance.from.as_deref().map(|from| ("from", from)));
                 // The position makes it safe to repeat the request, as if it only read.
                 match gateway.read(request(gateway, changes, &parameters)?).await {
@@ -143,7 +149,6 @@ fn request(gateway: &Gateway, mut changes: Changes, parameters: &[(&str, &str)])
     let mut body = zstd::Encoder::new(Vec::new(), COMPRESSION_LEVEL)?;
     let mut patch = PatchWriter::default();
     patch.begin();
-    patch.comment(CHECKED);
     for (name, namespace) in std::mem::take(&mut changes.prefixes) {
         if check_prefix(&name, &namespace).is_ok() {
             patch.text += &format!("PA \"{name}\" <{namespace}> .\n");

@@ -55,6 +55,7 @@ const SUPPORTED: &[&str] = &[
     "json",
     "log-format",
     "name",
+    "odd-terms",
     "output",
     "replace",
     "skip-invalid",

@@ -8,7 +8,7 @@ use crate::load::replace::Bulk;
 use anyhow::{Context, Result, anyhow};
 use beam_client::{LoadId, Term, Version};
 use beam_rdf::convert::to_quad;
-use beam_rdf::read::{Progress, Quad};
+use beam_rdf::read::{OddTerms, Progress, Quad};
 use beam_wire::settings::check_prefix;
 use futures::future::LocalBoxFuture;
 use futures::{FutureExt, stream};
@@ -85,6 +85,7 @@ impl<'a> Upload<'a> {
         gateway: &'a Gateway,
         key: &'a str,
         to: &Destination,
+        odd_terms: OddTerms,
         names: &[String],
         sent: &'a RefCell<Sent>,
     ) -> Result<Upload<'a>> {
@@ -94,6 +95,7 @@ impl<'a> Upload<'a> {
             Destination::Replace(Some(iri)) => (Method::PUT, ("graph", iri.as_str())),
         };
         let mut url = gateway.url("store", &[parameter]);
+        url.query_pairs_mut().extend_pairs(crate::cli::odd_terms::parameter(odd_terms));
         for name in names {
             if url.as_str().len() < URL_BYTES_MAX {
                 url.query_pairs_mut().append_pair("file", name);

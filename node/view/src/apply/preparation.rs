@@ -197,7 +197,7 @@ impl Preparation {
             self.deletes = None;
         }
         for (_, part) in &mut parts {
-            part.for_access_paths(|hashes| hashes.iter().for_each(|hash| self.slots.insert(*hash)));
+            self.slots.add(part);
             part.deletes.clear();
         }
         let (mut new, mut present) = (self.store.batch(), self.store.batch());

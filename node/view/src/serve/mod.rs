@@ -5,6 +5,7 @@
 //! checksums.
 
 mod changes;
+mod crowding;
 mod cut;
 mod databases;
 mod image;

@@ -3,8 +3,8 @@
 //! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no thread, no call, and no room in the
 //! connection that all calls of its api node share.
 
-use super::inline;
 use super::service::ViewService;
+use super::{crowding, inline};
 use crate::query::ViewData;
 use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
@@ -107,7 +107,7 @@ impl ViewService {
                 ..self.options(limits, asked.tenant.as_ref())
             },
         );
-        let is_small = body.content().len() <= inline::TEXT_BYTES_MAX;
+        let (is_small, tenant) = (body.content().len() <= inline::TEXT_BYTES_MAX, asked.tenant.clone());
         let (limits, env) = (options.limits.clone(), self.env.clone());
         let mut parsing = Box::pin(maybe_done(async move { Task::prepare(&body, &asked, &limits, &env).await }));
         // Calls that have arrived with this one are counted only once they have begun.
@@ -135,7 +135,8 @@ impl ViewService {
             }
             Ok(())
         });
-        self.page(call, Slices::new(work.boxed(), is_small, Some(running)), true).await
+        let slices = Slices::new(work.boxed(), is_small, Some(running)).of(tenant, self.env.now());
+        self.page(call, slices, true).await
     }
 
     /// Replies with the next page of a result.
@@ -196,7 +197,8 @@ impl ViewService {
             }
             Ok(())
         }));
-        self.send_all(&mut call, Slices::new(work, is_small, Some(running))).await
+        let slices = Slices::new(work, is_small, Some(running)).of(call.request.options.tenant.clone(), self.env.now());
+        self.send_all(&mut call, slices).await
     }
 
     /// Replies with all items of some work.
@@ -270,7 +272,8 @@ impl ViewService {
 
     pub(super) fn options(&self, limits: Limits, tenant: Option<&Name>) -> Options {
         let scratch = ScratchSpace { directory: self.store.directory().into(), budget: self.store.budget().clone() };
-        let limits = Limits { pool: self.pool.for_tenant(tenant), scratch: Some(scratch), ..limits };
+        let pool = self.pool.charging(self.store.database(), tenant);
+        let limits = Limits { pool, scratch: Some(scratch), ..limits };
         Options { cores: self.cores.clone(), ..Options::new(&self.env, limits) }
     }
 
@@ -326,11 +329,18 @@ pub(super) struct Slices<T> {
     returned_at: Option<Instant>,
     /// The query that each slice is a step of; none for work without a text.
     running: Option<quarantine::Work>,
+    /// With the time from which its work counts as long.
+    tenant: Option<(Name, Instant)>,
 }
 
 impl<T: Item> Slices<T> {
     pub(super) fn new(work: Work<T>, is_small: bool, running: Option<quarantine::Work>) -> Slices<T> {
-        Slices { is_small, work: Some(work), returned_at: None, running }
+        Slices { is_small, work: Some(work), returned_at: None, running, tenant: None }
+    }
+
+    /// The same work, for a tenant from now on.
+    fn of(self, tenant: Option<Name>, now: Instant) -> Slices<T> {
+        Slices { tenant: tenant.map(|tenant| (tenant, now + crowding::LONG)), ..self }
     }
 
     /// The items of one slice, or a heartbeat if one is due. None after the end.
@@ -363,8 +373,11 @@ impl<T: Item> Slices<T> {
             Some(steps) => steps.run(thread, slice),
             None => slice(),
         };
-        let (work, mut items) =
-            service.with_heartbeats(call, service.read_slice(is_first && self.is_small, step)).await??;
+        let reading = match self.tenant.as_ref().filter(|(_, long_from)| !is_first && service.env.now() >= *long_from) {
+            Some((tenant, _)) => Box::pin(service.read_for(tenant, || step(Thread::Blocking))).left_future(),
+            None => service.read_slice(is_first && self.is_small, step).right_future(),
+        };
+        let (work, mut items) = service.with_heartbeats(call, reading).await??;
         if let Some(running) =
             self.running.as_ref().filter(|_| work.is_none() || items.last().is_some_and(Item::is_last))
         {

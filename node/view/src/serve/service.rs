@@ -1,5 +1,6 @@
 //! The service that answers the calls of a view, from when the view has data until that is closed.
 
+use super::crowding::Crowding;
 use super::databases::{Memo, Memos};
 use super::image::Leases;
 use super::inline::Inline;
@@ -14,6 +15,7 @@ use crate::status::SharedStatus;
 use crate::storage::{HeldRanges, Store};
 use beam_engine::{Cores, Pool};
 use beam_quarantine::{Guard, Thread};
+use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::{CallError, DatabaseId, Range, Space, TermId, Version};
@@ -73,6 +75,7 @@ pub struct Parts {
     pub guard: Guard,
     memos: Memos,
     slices: Arc<Semaphore>,
+    crowding: Arc<Crowding>,
     inline: Inline,
     calls_max: u32,
     closed: Watched<bool>,
@@ -88,6 +91,7 @@ impl ViewService {
         held: Arc<HeldRanges>,
         options: &ViewOptions,
     ) -> ViewService {
+        let crowding = Arc::new(Crowding::new(env.cores()));
         let scan = SharedScan::new(env.clone(), store.clone(), status.clone(), options.copy_bytes_per_second);
         let parts = Parts {
             cores: Cores::of(&env),
@@ -104,6 +108,7 @@ impl ViewService {
             memos: Memos::default(),
             scanning: Arc::new(Semaphore::new(1)),
             guard: options.guard.clone(),
+            crowding,
             slices: Arc::new(Semaphore::new(SLICES_MAX)),
             inline: Inline::new(options.reads_inline),
             calls_max: options.calls_max,
@@ -177,6 +182,15 @@ impl ViewService {
             self.inline.record(took);
         }
         slice
+    }
+
+    /// As [`ViewService::read`], for a slice of a [long query](super::crowding) of a tenant.
+    pub async fn read_for<T: Send + 'static>(&self, tenant: &Name, read: impl FnOnce() -> T + Send + 'static) -> T {
+        if let Some(_counted) = self.crowding.enter(tenant) {
+            return self.read(read).await;
+        }
+        let permit = self.slices.clone().acquire_owned().await.expect("it is never closed");
+        self.env.blocking_aside(move || (read(), permit).0).await
     }
 
     /// Refused unless the view holds all of a range.

@@ -101,7 +101,7 @@ impl Model {
             deletes.extend(&part.deletes);
             inserts.extend(&part.inserts);
         }
-        let written = deletes.iter().chain(&inserts).flat_map(slots).collect();
+        let written = deletes.iter().chain(&inserts).flat_map(|fact| slots(fact, self.format)).collect();
         self.writes.push((index, if clears.is_empty() { Some(written) } else { None }));
         let is_sparing = self.format >= SPARING_FORMAT;
         let cleared = |fact: &Fact| match is_sparing && RESERVED.is_system(&fact.graph) {

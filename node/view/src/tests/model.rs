@@ -2,7 +2,9 @@
 //! whole log.
 
 use super::bulk::Staged;
-use beam_wire::command::{AccessPath, Builder, Command, FORMAT, Genesis, NewEpoch, Rejection, Release, Verdict};
+use beam_wire::command::{
+    AccessPath, Builder, Command, FORMAT, GRAPH_READS_FORMAT, Genesis, NewEpoch, Rejection, Release, Verdict,
+};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, Fact, LogIndex, Name, Origin, Range, Space, Term, TermId, TransactionId, Version};
@@ -114,9 +116,14 @@ pub fn fact((fact, graph): &Quad) -> Fact {
     Fact { subject, predicate, object, graph: graph.as_ref().map_or(TermId::DEFAULT_GRAPH, TermId::of) }
 }
 
-pub(super) fn slots(fact: &Fact) -> [u64; 8] {
+/// The slots that the write of a fact changes in a command format.
+pub(super) fn slots(fact: &Fact, format: u16) -> Vec<u64> {
     let points = [fact.subject, fact.predicate, fact.object, fact.graph].map(|id| id.point());
-    AccessPath::classes(points).map(slot)
+    let mut hashes = AccessPath::classes(points).to_vec();
+    if format >= GRAPH_READS_FORMAT {
+        hashes.extend(AccessPath::classes_in_graph(points));
+    }
+    hashes.into_iter().map(slot).collect()
 }
 
 fn slot(hash: u64) -> u64 {
@@ -248,6 +255,10 @@ impl Model {
     pub fn upgrade(&mut self) {
         self.format += 1;
         self.add(command(Command::Upgrade(self.format)), Some(Verdict::Committed));
+        if self.format == GRAPH_READS_FORMAT {
+            let outdated = AccessPath::outdating_all().into_iter().map(slot).collect();
+            self.writes.push((self.entries.len() as u64, Some(outdated)));
+        }
     }
 
     /// A random fact. If the model has system graphs, every second fact is in one of them.
@@ -290,7 +301,8 @@ impl Model {
         }
         let index = self.entries.len() as u64;
         self.committed.insert(attempt.id, index);
-        let written = attempt.deletes.iter().chain(&attempt.inserts).flat_map(|quad| slots(&fact(quad))).collect();
+        let written =
+            attempt.deletes.iter().chain(&attempt.inserts).flat_map(|quad| slots(&fact(quad), self.format)).collect();
         self.writes.push((index, Some(written)));
         self.staged.retain(|_, part| part.id != attempt.id);
         let facts = self.versions.last_mut().unwrap();

@@ -11,11 +11,11 @@
 use super::databases::{Databases, Record};
 use super::judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
 use super::parts::{Completeness, Owner, StagedPart, StagedParts, StoredParts};
-use super::write_history::{Marks, SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
+use super::write_history::{Hashes, Marks, SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
 use crate::storage::{ClearedGraphs, Rules};
 use beam_wire::command::{
-    AccessPath, Bulk, Command, CommandError, FORMAT, Fence, Genesis, LIMITS_FORMAT, RELEASE_FORMAT, Rejection, Release,
-    SPARING_FORMAT, Stamp, Transact, Verdict,
+    AccessPath, Bulk, Command, CommandError, FORMAT, Fence, GRAPH_READS_FORMAT, Genesis, LIMITS_FORMAT, RELEASE_FORMAT,
+    Rejection, Release, SPARING_FORMAT, Stamp, Transact, Verdict,
 };
 use beam_wire::database::{Catalog, Envelope, bare};
 use beam_wire::fact::GraphPattern;
@@ -238,8 +238,16 @@ impl VerdictState {
             (Command::Upgrade(format), Some(rules)) => {
                 self.check_readable(index, format)?;
                 // An upgrade that was delayed must not undo a newer one.
-                let format = rules.format.max(format);
-                self.rules = Some(Rules { format, ..rules.clone() });
+                let before = rules.format;
+                self.rules = Some(Rules { format: before.max(format), ..rules.clone() });
+
+                // Earlier writes have no graph hashes.
+                if before < GRAPH_READS_FORMAT {
+                    let databases = Vec::from_iter(self.catalog().live().map(|database| database.id));
+                    for database in databases {
+                        self.note_clear(database, index, &AccessPath::outdating_all());
+                    }
+                }
                 Ok(Judged::RulesChanged)
             }
             (Command::Begin(begin), Some(rules)) => {
@@ -327,7 +335,8 @@ impl VerdictState {
         let receipt =
             if has_missed_clear && rules.format >= SPARING_FORMAT { Receipt::inserted_by(transact) } else { None };
         let own_key = receipt.map(|[key, ..]| AccessPath::Subject(TermId::of(key)).hash());
-        let written = reads.iter().map(|hash| match Some(*hash) == own_key {
+        let names_its_clears = |hash| rules.format >= GRAPH_READS_FORMAT && AccessPath::is_graph_hash(hash);
+        let written = reads.iter().map(|hash| match Some(*hash) == own_key || names_its_clears(*hash) {
             true => history.last_single_write(*hash),
             false => history.last_write(*hash),
         });
@@ -371,6 +380,7 @@ impl VerdictState {
             Envelope::In(database) => Judged::Committed(*database, Box::new(self.commit(index, transact, ids, target))),
             Envelope::Create(database, name) => {
                 self.databases.create(*database, name.clone(), index, &mut self.hash);
+                self.note_clear(*database, index, &AccessPath::outdating_all());
                 Judged::Committed(*database, Box::new(self.commit(index, transact, ids, target)))
             }
             Envelope::Drop(database) => {
@@ -424,6 +434,7 @@ impl VerdictState {
         let owner = target.owner(transact.id);
         if !clears.is_empty() && !is_planted(Bug::ClearWithoutConflict) {
             self.change_marks(owner.database, |marks| marks.cleared = index);
+            clears.iter().for_each(|graphs| self.note_clear(owner.database, index, &AccessPath::cleared_by(*graphs)));
         }
 
         let format = self.format_in_force();
@@ -448,16 +459,28 @@ impl VerdictState {
     /// Notes the writes of a committed transaction, or of one of its parts.
     pub fn note_writes(&mut self, database: DatabaseId, index: LogIndex, written: &WrittenFacts) {
         let history = self.history_of(database);
-        written.for_access_paths(|hashes| {
-            history.prefetch(hashes);
-            hashes.iter().for_each(|hash| self.note_write(&history, index, *hash));
-        });
+        for kind in Hashes::of_format(self.format_in_force()) {
+            written.for_access_paths(*kind, |hashes| {
+                history.prefetch(hashes);
+                hashes.iter().for_each(|hash| self.note_write(&history, index, *hash));
+            });
+        }
     }
 
     /// The same for writes that were collected before.
     pub fn note_slots(&mut self, database: DatabaseId, index: LogIndex, slots: &SlotSet) {
         let history = self.history_of(database);
-        slots.iter().for_each(|hash| self.note_write(&history, index, hash));
+        for kind in Hashes::of_format(self.format_in_force()) {
+            slots.iter(*kind).for_each(|hash| self.note_write(&history, index, hash));
+        }
+    }
+
+    /// Notes the graph hashes of a clear, if the format has those.
+    fn note_clear(&mut self, database: DatabaseId, index: LogIndex, hashes: &[u64]) {
+        if self.format_in_force() >= GRAPH_READS_FORMAT {
+            let history = self.history_of(database);
+            hashes.iter().for_each(|hash| self.note_write(&history, index, *hash));
+        }
     }
 
     #[inline]

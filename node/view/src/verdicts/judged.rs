@@ -1,6 +1,7 @@
 //! What judging an entry results in.
 
 use super::parts::Owner;
+use super::write_history::Hashes;
 use crate::storage::{ClearedGraphs, StorageError};
 use beam_wire::command::{AccessPath, BULK_FORMAT, FactRef, LIMITS_FORMAT, NewEpoch, Part, Verdict};
 use beam_wire::{DatabaseId, Fact, LogIndex, Point, Term, TermId};
@@ -69,7 +70,7 @@ impl WrittenFacts {
     }
 
     /// Calls `each` with the hashes of the access paths of its facts, so many at a time that their slots fit the processor's cache.
-    pub fn for_access_paths(&self, mut each: impl FnMut(&[u64])) {
+    pub fn for_access_paths(&self, kind: Hashes, mut each: impl FnMut(&[u64])) {
         let default_graph = TermId::DEFAULT_GRAPH.point();
         let point = |term: u32| self.points[term as usize];
         let mut hashes = Vec::new();
@@ -77,7 +78,11 @@ impl WrittenFacts {
             hashes.clear();
             for FactRef { subject, predicate, object, graph } in facts {
                 let graph = graph.map_or(default_graph, point);
-                hashes.extend(AccessPath::classes([point(*subject), point(*predicate), point(*object), graph]));
+                let points = [point(*subject), point(*predicate), point(*object), graph];
+                match kind {
+                    Hashes::Plain => hashes.extend(AccessPath::classes(points)),
+                    Hashes::InGraph => hashes.extend(AccessPath::classes_in_graph(points)),
+                }
             }
             each(&hashes);
         }

@@ -25,6 +25,7 @@
 //! [databases]. Only writes, clears and marked commits of a transaction's own database count against it.
 //!
 //! From format 5 on, a [release](beam_wire::command::Release) frees the parts of a transaction, and a drop those of its database.
+//! A read may be of [one graph](beam_wire::command::AccessPath), and then conflicts with no write and no clear of another.
 //!
 //! [`VerdictState`] applies these rules, with the [`WriteHistory`] to find conflicts. [`outcomes`] keeps the recent
 //! verdicts for clients that ask, and the [`Timeline`] when entries were stamped. [`checkpoint`] saves all of it, so that a restart need not read the log from its

@@ -1,6 +1,8 @@
 //! The write history: when something was last written.
 
+use super::WrittenFacts;
 use beam_engine::Clears;
+use beam_wire::command::GRAPH_READS_FORMAT;
 use beam_wire::{DatabaseId, LogIndex, SetHash};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -13,7 +15,7 @@ use std::sync::{Arc, RwLock};
 /// takes 11 ns, and to a hash map forty times as long. One thread writes. Readers may ask at any time whether something
 /// was written after the version that they read.
 ///
-/// A cleared graph may have had facts with any access path, so a clear counts as a write to everything.
+/// A cleared graph may have had facts with any access path, so a clear counts as a write to every plain hash.
 ///
 /// This is the handle for one database. All databases share the slots, and each arranges them in its own way. No write counts as later
 /// than the last one to its database, so a quiet database has no conflicts, however much is written to the others.
@@ -163,9 +165,24 @@ impl WriteHistory {
     }
 }
 
+/// The two kinds of hashes of [access paths](beam_wire::command::AccessPath).
+#[derive(Clone, Copy)]
+pub enum Hashes {
+    Plain,
+    InGraph,
+}
+
+impl Hashes {
+    /// The kinds under which writes are noted in a command format.
+    pub(super) fn of_format(format: u16) -> &'static [Hashes] {
+        if format >= GRAPH_READS_FORMAT { &[Hashes::Plain, Hashes::InGraph] } else { &[Hashes::Plain] }
+    }
+}
+
 /// Some slots of a history, with one bit for each.
 pub struct SlotSet {
-    words: Vec<u64>,
+    /// The kinds of hashes are apart, because the format may rise before the slots are written.
+    words: [Vec<u64>; 2],
     /// The bits of a hash that choose its slot.
     mask: u64,
 }
@@ -173,18 +190,25 @@ pub struct SlotSet {
 impl SlotSet {
     /// None of the slots of a history.
     pub fn new(history: &WriteHistory) -> SlotSet {
-        SlotSet { words: vec![0; history.len().div_ceil(64)], mask: history.len() as u64 - 1 }
+        let none = vec![0; history.len().div_ceil(64)];
+        SlotSet { words: [none.clone(), none], mask: history.len() as u64 - 1 }
     }
 
-    /// Adds the slot of a hash.
-    pub fn insert(&mut self, hash: u64) {
-        let slot = hash & self.mask;
-        self.words[slot as usize / 64] |= 1 << (slot % 64);
+    /// Adds the slots of some facts.
+    pub fn add(&mut self, written: &WrittenFacts) {
+        for kind in [Hashes::Plain, Hashes::InGraph] {
+            let words = &mut self.words[kind as usize];
+            written.for_access_paths(kind, |hashes| {
+                for slot in hashes.iter().map(|hash| hash & self.mask) {
+                    words[slot as usize / 64] |= 1 << (slot % 64);
+                }
+            });
+        }
     }
 
-    /// For each of its slots, a hash that has it.
-    pub(super) fn iter(&self) -> impl Iterator<Item = u64> {
-        (0u64..).zip(&self.words).flat_map(|(number, word)| {
+    /// For each of its slots of a kind, a hash that has it.
+    pub(super) fn iter(&self, kind: Hashes) -> impl Iterator<Item = u64> {
+        (0u64..).zip(&self.words[kind as usize]).flat_map(|(number, word)| {
             let without_lowest = std::iter::successors(Some(*word), |rest| Some(rest & rest.wrapping_sub(1)));
             without_lowest.take_while(|rest| *rest != 0).map(move |rest| 64 * number + u64::from(rest.trailing_zeros()))
         })

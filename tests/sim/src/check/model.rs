@@ -5,7 +5,8 @@ use super::log::Step;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::Fence;
 use beam_wire::command::{
-    AccessPath, Command, FactRef, Part, RELEASE_FORMAT, Rejection, Release, SPARING_FORMAT, Transact, Verdict,
+    AccessPath, Command, FactRef, GRAPH_READS_FORMAT, Part, RELEASE_FORMAT, Rejection, Release, SPARING_FORMAT,
+    Transact, Verdict,
 };
 use beam_wire::database::{DatabaseId, DatabaseName, Envelope};
 use beam_wire::fact::GraphPattern;
@@ -132,7 +133,15 @@ impl Model {
                 self.slots = vec![0; 1 << genesis.slots_log2];
                 self.format = genesis.format;
             }
-            Command::Upgrade(format) if format == self.format + 1 => self.format = format,
+            Command::Upgrade(format) if format == self.format + 1 => {
+                self.format = format;
+                let live = self.databases.iter().filter(|(_, database)| database.dropped.is_none());
+                for id in Vec::from_iter(live.map(|(id, _)| *id)) {
+                    if format == GRAPH_READS_FORMAT {
+                        self.write_hashes(index, id, &AccessPath::outdating_all());
+                    }
+                }
+            }
             Command::Begin(begin) => self.epoch = Some(begin.epoch),
             Command::Part(part) if part.id.born.0 < index => drop(self.parts.insert(index, (Envelope::of(body), part))),
             Command::Transact(transact) => return Some(self.commit(index, body, &transact, &[], &[])),
@@ -186,6 +195,13 @@ impl Model {
             // Views do not know the last write of `default` while that is alone.
             self.database(DatabaseId::DEFAULT).written = index;
         }
+        if new.is_some() {
+            self.write_graph_hashes(index, id, &AccessPath::outdating_all());
+        }
+        let dropped = (envelope == Envelope::Drop(id)).then_some(GraphPattern::Any);
+        for graphs in clears.iter().copied().chain(dropped) {
+            self.write_graph_hashes(index, id, &AccessPath::cleared_by(graphs));
+        }
         self.databases.extend(new.map(|database| (id, database)));
         let format = self.format;
         let database = self.database(id);
@@ -230,7 +246,11 @@ impl Model {
 
     /// A slot may have been written by another database, but counts as no newer than the last write of this one.
     fn last_write(&self, id: DatabaseId, database: &Database, reads: &[u64]) -> u64 {
-        let of_hash = |hash: &u64| self.slots[self.slot(id, *hash)].min(database.written).max(database.cleared);
+        let of_hash = |hash: &u64| {
+            let is_of_one_graph = self.format >= GRAPH_READS_FORMAT && AccessPath::is_graph_hash(*hash);
+            let cleared = if is_of_one_graph { 0 } else { database.cleared };
+            self.slots[self.slot(id, *hash)].min(database.written).max(cleared)
+        };
         reads.iter().map(of_hash).max().unwrap_or(0)
     }
 
@@ -252,13 +272,25 @@ impl Model {
         (hash ^ database.0) as usize % self.slots.len()
     }
 
+    fn write_hashes(&mut self, index: u64, database: DatabaseId, hashes: &[u64]) {
+        for hash in hashes {
+            let slot = self.slot(database, *hash);
+            self.slots[slot] = index;
+        }
+    }
+
+    fn write_graph_hashes(&mut self, index: u64, database: DatabaseId, hashes: &[u64]) {
+        if self.format >= GRAPH_READS_FORMAT {
+            self.write_hashes(index, database, hashes);
+        }
+    }
+
     /// Notes a write of a fact. None if a term of it is unknown: then the fact does not exist.
     fn write(&mut self, index: u64, database: DatabaseId, fact: &FactRef, ids: &[TermId]) -> Option<Quad> {
         let Fact { subject, predicate, object, graph } = fact.fact(ids);
-        for hash in AccessPath::classes([subject, predicate, object, graph].map(|id| id.point())) {
-            let slot = self.slot(database, hash);
-            self.slots[slot] = index;
-        }
+        let points = [subject, predicate, object, graph].map(|id| id.point());
+        self.write_hashes(index, database, &AccessPath::classes(points));
+        self.write_graph_hashes(index, database, &AccessPath::classes_in_graph(points));
         let term = |id: TermId| id.inline().or_else(|| self.databases[&database].terms.get(&id).cloned());
         let graph = if graph == TermId::DEFAULT_GRAPH { None } else { Some(term(graph)?) };
         Some(([term(subject)?, term(predicate)?, term(object)?], graph))

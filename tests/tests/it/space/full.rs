@@ -204,3 +204,25 @@ fn a_full_quota_passes_long_deletes_and_repeated_writes_but_no_mass_of_settings(
         refusal(site.admin.write(long_insert).await).map(drop)
     });
 }
+
+#[test]
+fn the_uncommitted_parts_of_one_user_leave_room_to_another() {
+    run(9, async |site| {
+        shrink(&site, |_| true).await;
+        let [greedy, other] = ["greedy", "other"].map(|user| site.admin.on_behalf_of(beam_testbed::name(user)));
+        let mut bulk = greedy.bulk().await?;
+        let sending = async {
+            for number in 0..DISK_BYTES / TEXT_BYTES as u64 {
+                bulk.insert(fact(number), graph()).await?;
+                if number % 5 == 4 {
+                    bulk.flush().await?;
+                    site.env.sleep(seconds(2)).await;
+                }
+            }
+            Ok(())
+        };
+        let message = refusal(sending.await)?;
+        ensure!(message.contains("the uncommitted transactions of `greedy`"), "{message}");
+        Ok(insert(&other, u64::MAX).await?)
+    });
+}

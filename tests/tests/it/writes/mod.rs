@@ -4,6 +4,8 @@
 //! [`replace`] shows that replacing a graph touches only the facts that it changes.
 
 mod clears;
+mod graphs;
+mod life;
 mod loads;
 mod long_facts;
 mod notices;

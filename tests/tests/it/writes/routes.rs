@@ -3,7 +3,7 @@
 use super::site::{ENTRY_FACTS, Quad, Site, filler, insert_data, iri, with_receipt};
 use anyhow::Result;
 use beam_client::{
-    Builder, Client, ClientError, LoadError, LogIndex, OnConflict, Revert, Statement, Subset, Transaction,
+    Builder, Client, ClientError, Isolation, LoadError, LogIndex, OnConflict, Revert, Statement, Subset, Transaction,
     TransactionId, Version,
 };
 
@@ -18,9 +18,11 @@ pub enum Route {
     BulkWithParts,
     Load,
     Revert,
+    Open,
+    OpenAtReadCommitted,
 }
 
-pub const ROUTES: [Route; 9] = [
+pub const ROUTES: [Route; 11] = [
     Route::SmallUpdate,
     Route::LargeUpdate,
     Route::UpdateWithReceipt,
@@ -30,6 +32,8 @@ pub const ROUTES: [Route; 9] = [
     Route::BulkWithParts,
     Route::Load,
     Route::Revert,
+    Route::Open,
+    Route::OpenAtReadCommitted,
 ];
 
 /// The insert of a fact by one route. It can be sent several times, and by any client.
@@ -68,6 +72,8 @@ impl Insert {
             Route::BulkWithoutParts | Route::BulkWithParts => Box::pin(self.bulk(client)).await,
             Route::Load => Box::pin(self.load(client)).await,
             Route::Revert => Box::pin(self.revert(client)).await,
+            Route::Open => Box::pin(self.open(client, Isolation::Serializable)).await,
+            Route::OpenAtReadCommitted => Box::pin(self.open(client, Isolation::ReadCommitted)).await,
         }
     }
 
@@ -92,6 +98,13 @@ impl Insert {
             transaction.insert(quad.triple.clone(), quad.graph.clone())
         };
         client.transaction_as(self.id, attempt).await.map(drop)
+    }
+
+    async fn open(&self, client: &Client, isolation: Isolation) -> Result<(), ClientError> {
+        let transaction = client.begin_at(isolation).await?;
+        transaction.query("ASK { <urn:unrelated> ?p ?o }").await?;
+        transaction.update(&insert_data(&self.quads)).await?;
+        transaction.commit().await.map(drop)
     }
 
     async fn bulk(&self, client: &Client) -> Result<(), ClientError> {

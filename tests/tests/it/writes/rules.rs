@@ -60,7 +60,10 @@ async fn failures(site: &Site, rules: &[Rule]) -> Vec<String> {
 
 fn why_impossible(rule: Rule, route: Route) -> Option<&'static str> {
     match (rule, route) {
-        (Rule::OneIdCommitsOnce, Route::Write | Route::Load | Route::Revert) => Some("each call draws a new id"),
+        (
+            Rule::OneIdCommitsOnce,
+            Route::Write | Route::Load | Route::Revert | Route::Open | Route::OpenAtReadCommitted,
+        ) => Some("each call draws a new id"),
         (Rule::UnionGraphTakesNoInsert, Route::Revert) => Some("the union graph never had a fact to bring back"),
         _ => None,
     }

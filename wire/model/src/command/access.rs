@@ -1,10 +1,25 @@
 //! Access paths, for conflict detection: which facts a transaction read, and which reads a write affects.
+//!
+//! A read set has hashes of two kinds. A *plain* one stands for facts in any graph, and conflicts with every clear. From
+//! [`GRAPH_READS_FORMAT`] on, a *graph hash* stands for facts in one graph. Views cannot tell that graph from the hash, so the read set
+//! also names the [clears](AccessPath::clears_of) that would reach it.
 
+use crate::fact::GraphPattern;
+use crate::settings::RESERVED;
 use crate::space::Point;
 use crate::term::TermId;
 
+/// From this format on, views also note each write under graph hashes.
+#[doc(hidden)]
+pub const GRAPH_READS_FORMAT: u16 = 5;
+
+/// The low bits of a hash, which choose its slot in the largest write history.
+const SLOT_BITS: u64 = (1 << *super::SLOTS_LOG2.end()) - 1;
+/// The other bits of each graph hash.
+const GRAPH_HASH: u64 = 0x6772_6170_4000_0000;
+
 /// The bound terms of a look-up. A transaction that looked up facts this way conflicts with every later write of a fact that
-/// matches. The graph only counts if nothing else is bound.
+/// matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs, reason = "the variants name the bound terms")]
 pub enum AccessPath {
@@ -49,10 +64,73 @@ impl AccessPath {
             chain(8, []),
         ]
     }
+
+    /// The graph hash of its facts in one graph.
+    #[doc(hidden)]
+    pub fn hash_in(&self, graph: TermId) -> u64 {
+        match self {
+            // The slot is that of the plain hash, so it costs writes nothing.
+            AccessPath::Graph(_) | AccessPath::Everything => as_graph_hash(AccessPath::Graph(graph).hash()),
+            path => in_graph(path.hash(), graph.point()),
+        }
+    }
+
+    /// The graph hashes that a fact has beside its [plain ones](AccessPath::classes).
+    #[doc(hidden)]
+    pub fn classes_in_graph(points: [Point; 4]) -> [u64; 6] {
+        let [with_terms @ .., _graph, _everything] = AccessPath::classes(points);
+        with_terms.map(|hash| in_graph(hash, points[3]))
+    }
+
+    /// Whether a hash is a graph hash. One plain hash in 17 billion looks like one.
+    #[doc(hidden)]
+    pub fn is_graph_hash(hash: u64) -> bool {
+        hash & !SLOT_BITS == GRAPH_HASH
+    }
+
+    /// The hashes that a reader of a graph adds, so that it conflicts with the clears of that graph.
+    #[doc(hidden)]
+    pub fn clears_of(graph: TermId) -> impl Iterator<Item = u64> {
+        let is_among_named = graph != TermId::DEFAULT_GRAPH && !RESERVED.is_system(&graph);
+        std::iter::once(clear_of(graph)).chain(is_among_named.then(clear_of_named))
+    }
+
+    /// The hashes that a clear writes.
+    #[doc(hidden)]
+    pub fn cleared_by(graphs: GraphPattern) -> Vec<u64> {
+        match graphs {
+            GraphPattern::Default => vec![clear_of(TermId::DEFAULT_GRAPH)],
+            GraphPattern::Named(graph) => vec![clear_of(graph)],
+            GraphPattern::AnyNamed => vec![clear_of_named()],
+            GraphPattern::Any => vec![clear_of(TermId::DEFAULT_GRAPH), clear_of_named()],
+        }
+    }
+
+    /// The hashes whose write conflicts with every earlier read of a graph, whichever that is.
+    #[doc(hidden)]
+    pub fn outdating_all() -> Vec<u64> {
+        [AccessPath::cleared_by(GraphPattern::Any), RESERVED.system().map(clear_of).to_vec()].concat()
+    }
+}
+
+fn as_graph_hash(hash: u64) -> u64 {
+    GRAPH_HASH | hash & SLOT_BITS
+}
+
+fn in_graph(plain_hash: u64, graph: Point) -> u64 {
+    as_graph_hash(mix(plain_hash.wrapping_add(graph.0)))
+}
+
+fn clear_of(graph: TermId) -> u64 {
+    as_graph_hash(chain(9, [graph.point().0]))
+}
+
+fn clear_of_named() -> u64 {
+    as_graph_hash(chain(10, []))
 }
 
 /// Combines a tag and points into one hash. Points are hashes already, so a fast mixer is enough to separate different tags and
-/// orders. It runs 11 times for every written fact.
+/// orders. It runs 17 times for every written fact.
 fn chain<const N: usize>(tag: u64, points: [u64; N]) -> u64 {
     points.into_iter().fold(mix(tag), |hash, point| mix(hash.wrapping_add(point)))
 }

@@ -15,7 +15,7 @@ mod release;
 mod size;
 mod stamp;
 
-pub use access::AccessPath;
+pub use access::{AccessPath, GRAPH_READS_FORMAT};
 pub use body::CommandError;
 pub use builder::Builder;
 pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max};

@@ -20,7 +20,12 @@ export function runningPage() {
   return (_, left) => poll(INTERVAL_MS, left, async (signal) => draw(await get("api/queries", signal)), showProblem);
 }
 
-function draw({ all, queries, unknown }) {
+function draw({ all, queries: asked, requests, transactions, unknown }) {
+  const queries = [
+    ...asked,
+    ...requests.map((request) => ({ ...request, query: `# ${request.request}` })),
+    ...transactions.map((transaction) => ({ ...transaction, query: "# An open transaction" })),
+  ];
   const longest = queries.sort((a, b) => b.time_ms - a.time_ms).slice(0, ROWS_MAX);
   for (const [id, row] of rows) {
     if (longest.some((query) => query.id === id)) continue;

@@ -32,9 +32,13 @@ pub struct Changes {
     spool: BufWriter<SpooledTempFile>,
     totals: Totals,
     notes_max: usize,
+    guard: Option<Guard>,
     /// The prefixes that the patches have added.
     pub prefixes: BTreeMap<String, String>,
 }
+
+/// Is asked before a row is added, with the size that all rows have then.
+pub type Guard = Box<dyn FnMut(&FactChange, u64) -> io::Result<()> + Send + Sync>;
 
 /// How much a [`Changes`] has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,8 +74,15 @@ impl Changes {
             spool: BufWriter::with_capacity(BUFFER_BYTES, spool),
             totals: Totals::default(),
             notes_max: (memory_bytes / NOTE_BYTES).max(1),
+            guard: None,
             prefixes: BTreeMap::new(),
         }
+    }
+
+    /// The same changes, which take no row that the guard refuses.
+    #[must_use]
+    pub fn guarded_by(self, guard: Guard) -> Changes {
+        Changes { guard: Some(guard), ..self }
     }
 
     /// What was added so far.
@@ -82,9 +93,12 @@ impl Changes {
     /// Adds a row after all others.
     ///
     /// # Errors
-    /// If the temporary file cannot be written.
+    /// If the guard refuses it, or the temporary file cannot be written.
     pub fn add(&mut self, change: &FactChange) -> io::Result<()> {
         let fact = codec::encode(&(&change.fact, &change.graph));
+        if let Some(guard) = &mut self.guard {
+            guard(change, self.totals.bytes + (HEAD_BYTES + fact.len()) as u64)?;
+        }
         let length = u32::try_from(fact.len()).map_err(io::Error::other)?;
         let parts = [&[u8::from(change.inserted)][..], &xxh3_128(&fact).to_be_bytes(), &length.to_be_bytes(), &fact];
         parts.into_iter().try_for_each(|part| self.spool.write_all(part)).map_err(no_room)?;

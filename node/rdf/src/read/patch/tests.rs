@@ -49,11 +49,26 @@ fn every_kind_of_term_is_read_as_it_was_written() {
             let change = FactChange { inserted, fact: [blank("s"), iri("urn:p"), object.clone()], graph };
             let mut rows = crate::write::patch::PatchWriter::default();
             rows.row(&change);
-            let patch = format!("\u{FEFF}# {CHECKED}\r\n{BEGIN}\r\n\n{}\r\n{COMMIT}", rows.text.trim_end());
+            let patch = format!("\u{FEFF}# a comment\r\n{BEGIN}\r\n\n{}\r\n{COMMIT}", rows.text.trim_end());
             let utf_16 = Vec::from_iter(patch.encode_utf16().flat_map(u16::to_le_bytes));
-            assert_eq!(read(utf_16), Ok(vec![change.clone()]));
-            assert_eq!(read(patch), Ok(vec![change]));
+            assert_eq!(read_keeping(utf_16), vec![change.clone()]);
+            assert_eq!(read_keeping(patch.into()), vec![change]);
         }
+    }
+}
+
+fn read_keeping(patch: Vec<u8>) -> Vec<FactChange> {
+    let checks = Checks { odd_terms: crate::read::OddTerms::Keep, ..Checks::default() };
+    let mut changes = Changes::new(MEMORY_BYTES);
+    PatchReader::new(Cursor::new(patch), "p").unwrap().with_checks(checks).read_all(&mut changes).unwrap();
+    changes.net().unwrap().map(Result::unwrap).collect()
+}
+
+#[test]
+fn no_comment_chooses_the_checks() {
+    for comment in ["transaction 1.1", "snapshot 1.1", "checked by Beam"] {
+        let error = read(format!("TX .\n# {comment}\nA <http://a/%zz> <x:p> 1 .\nTC .")).unwrap_err();
+        assert!(error.message.contains("is not a valid IRI"), "{error}");
     }
 }
 
@@ -121,11 +136,8 @@ fn an_invalid_or_incomplete_patch_is_refused_with_its_line() {
 }
 
 #[test]
-fn facts_that_only_the_sdk_can_write_are_deleted_and_copied() {
-    let diverged = "# The changes after version 1.2, up to version 1.9. `beam patch FILE` applies them.\nTX .\nA";
-    for head in ["TX .\nD", "TX .\n# transaction 1.2\nA", "TX .\n# combined 1.2\r\nA", diverged] {
-        assert_eq!(read(format!("{head} <x:%> <x:p> 1 .\nTC .\n")).map(|rows| rows.len()), Ok(1), "{head}");
-    }
+fn facts_that_only_the_sdk_can_write_are_deleted() {
+    assert_eq!(read("TX .\nD <x:%> <x:p> 1 .\nTC .\n").map(|rows| rows.len()), Ok(1));
 }
 
 #[test]
@@ -134,7 +146,11 @@ fn invalid_rows_are_skipped_only_if_their_end_is_known() {
         let (report, reported) = std::sync::mpsc::channel();
         let skip: Skip = std::sync::Arc::new(move |error| report.send(error.line.unwrap()).map_err(io::Error::other));
         let patch = Cursor::new(format!("TX .\n{rows}\nA <x:s> <x:p> 1 .\nTC .\n"));
-        let mut reader = PatchReader::new(patch, "p").unwrap().with_checks(Checks { graph: None, skip: Some(skip) });
+        let mut reader = PatchReader::new(patch, "p").unwrap().with_checks(Checks {
+            graph: None,
+            skip: Some(skip),
+            ..Checks::default()
+        });
         let mut changes = Changes::new(MEMORY_BYTES);
         reader.read_all(&mut changes).ok().map(|()| (changes.totals().rows(), Vec::from_iter(reported.try_iter())))
     };

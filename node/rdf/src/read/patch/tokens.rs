@@ -1,6 +1,5 @@
 //! The words and terms of a patch. They are written as in Turtle, and a row may go on over several lines.
 
-use super::checks::is_comment_of_beam;
 use crate::convert::beginning;
 use crate::label::from_foreign;
 use crate::read::{Allowance, BUFFER_BYTES, too_large};
@@ -52,8 +51,6 @@ pub(super) struct Tokens {
     /// The next line is not read, because the row must end on this one.
     stays_on_line: bool,
     has_ended: bool,
-    /// The offset of the last comment with which Beam begins a block.
-    pub comment_of_beam: Option<u64>,
     allowance: Allowance,
     pub sizes: Sizes,
 }
@@ -69,7 +66,6 @@ impl Tokens {
             is_growing: false,
             stays_on_line: false,
             has_ended: false,
-            comment_of_beam: None,
             allowance,
             sizes: Sizes::default(),
         }
@@ -97,7 +93,7 @@ impl Tokens {
                 [] => self.next_line()?,
                 [b'\r' | b'\n', ..] if self.stays_on_line => return Err(Stop::Ended),
                 [b' ' | b'\t' | b'\r' | b'\n', ..] => self.at += 1,
-                [b'#', ..] => self.skip_comment(),
+                [b'#', ..] => self.skip_line(),
                 // Files that were joined have these marks within.
                 [0xef, 0xbb, 0xbf, ..] => self.at += BYTE_ORDER_MARK.len_utf8(),
                 _ => return Ok(self.rest()),
@@ -327,13 +323,6 @@ impl Tokens {
         let before_dot = self.line().strip_suffix('.').map(str::trim_end);
         let ends_row = before_dot.is_some_and(|text| !["TX", "TB", "TC", "TA"].iter().any(|code| text.ends_with(code)));
         ends_row && !["\"\"\"", "'''", "H id "].iter().any(|text| self.line.contains(text))
-    }
-
-    fn skip_comment(&mut self) {
-        if is_comment_of_beam(self.rest()) {
-            self.comment_of_beam = Some(self.mark().bytes);
-        }
-        self.skip_line();
     }
 
     /// Takes the rest of the current line.

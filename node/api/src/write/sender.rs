@@ -1,0 +1,62 @@
+//! Who sends a write. Each call says that in its options, which are translated here and nowhere else.
+
+use beam_wire::command::Writer;
+use beam_wire::message::request::{RevertRequest, TransactOptions, UpdateOptions};
+use beam_wire::{ClientRole, Identity, Name};
+
+/// What a write may change. Each variant includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Privilege {
+    Data,
+    /// The reserved graphs of the settings and the shapes. A client that acts for a user guards these by their names, but cannot know
+    /// which other graphs hold shapes.
+    ReservedGraphs,
+    /// The graphs that are linked as shapes, too.
+    Everything,
+}
+
+/// The client that sends a write, and the user for whom it acts.
+#[derive(Clone)]
+pub(crate) struct Sender {
+    pub writer: Writer,
+    pub privilege: Privilege,
+}
+
+impl Sender {
+    /// A request can only lower the privilege of its certificate.
+    fn new(client: &Identity, user: Option<Name>, claimed: Privilege) -> Sender {
+        let is_admin = client.client_role() == Some(ClientRole::Admin);
+        let privilege = if is_admin { claimed } else { Privilege::Data };
+        Sender { writer: Writer { client: client.name().clone(), user }, privilege }
+    }
+
+    fn for_user(client: &Identity, user: Option<&Name>, is_user_admin: bool) -> Sender {
+        let claimed = if user.is_none() || is_user_admin { Privilege::Everything } else { Privilege::ReservedGraphs };
+        Sender::new(client, user.cloned(), claimed)
+    }
+
+    /// The sender of an entry that changes no facts.
+    pub fn of_empty(client: &Identity, user: Option<Name>) -> Sender {
+        Sender::new(client, user, Privilege::Data)
+    }
+
+    /// The sender of an update whose text this node has made.
+    pub fn of_own_text(client: &Identity) -> Sender {
+        Sender { privilege: Privilege::Everything, ..Sender::of_empty(client, None) }
+    }
+
+    pub fn of_update(client: &Identity, options: &UpdateOptions) -> Sender {
+        let claimed = if options.protects_settings { Privilege::Data } else { Privilege::Everything };
+        Sender::new(client, options.tenant.clone(), claimed)
+    }
+
+    pub fn of_transact(client: &Identity, options: &TransactOptions) -> Sender {
+        Sender::for_user(client, options.user.as_ref(), options.is_user_admin)
+    }
+
+    pub fn of_revert(client: &Identity, RevertRequest { revert, options }: &RevertRequest) -> Sender {
+        // Released clients lack the option, and say the same by a mark in the subset that no user can name.
+        let is_user_admin = options.is_user_admin || revert.revert.subset.has_every_graph();
+        Sender::for_user(client, revert.user.as_ref(), is_user_admin)
+    }
+}

@@ -1,0 +1,261 @@
+//! A result as the body of a response: serialized and compressed chunk by chunk, as fast as the client reads.
+
+use crate::http::body::Response;
+use crate::http::encoding::Coding;
+use crate::http::negotiate::Syntax;
+use crate::http::problem::Problem;
+use crate::http::{deliver, negotiate};
+use crate::pipeline::audit::Record;
+use crate::pipeline::exchange::Exchange;
+use crate::protocols::rdf4j::Window;
+use crate::rights::Right;
+use beam_client::{Answer, Row, Shape};
+use beam_rdf::format::Format;
+use beam_rdf::write;
+use beam_rdf::write::{BinaryRdf, Rows, Triples, WriteError};
+use beam_wire::{Term, Version};
+use bytes::Bytes;
+use futures::stream::{self, StreamExt};
+use std::collections::BTreeMap;
+use std::io::{self, BufWriter, Write};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The text in one chunk. A shorter result is sent whole, with its length, and its errors have their own status.
+const CHUNK_BYTES: usize = 128 << 10;
+
+/// Responds in the format that the request prefers. `held` is kept until the end.
+pub async fn respond(exchange: &Exchange<'_>, answer: Answer, held: impl Send + 'static) -> Result<Response, Problem> {
+    let text = Text::default();
+    let (media_type, serializer) = match answer.shape().clone() {
+        Shape::Boolean(value) => {
+            let (media_type, format) = negotiate::boolean(exchange)?;
+            let content = match format {
+                Some(format) => write::boolean(format, Vec::new(), value)?,
+                None => value.to_string().into(),
+            };
+            return Coding::accepted(&exchange.head.headers).respond(media_type, content);
+        }
+        Shape::Solutions { variables } => {
+            let (media_type, format) = negotiate::rows(exchange)?;
+            (media_type, Serializer::Rows(Box::new(Rows::start(format, text.output(), &variables)?)))
+        }
+        Shape::Graph => {
+            let (media_type, syntax) = negotiate::triples(exchange)?;
+            (media_type, start_rdf(exchange, syntax, answer.version(), &text).await?)
+        }
+    };
+    send(exchange, media_type, Chunks::new(exchange, answer, serializer, text)?, held).await
+}
+
+/// Responds with the facts of all graphs. Each row has a subject, a predicate, an object, and a graph unless it is the default graph.
+pub async fn respond_with_quads(
+    exchange: &Exchange<'_>,
+    answer: Answer,
+    held: impl Send + 'static,
+) -> Result<Response, Problem> {
+    let (media_type, format) = negotiate::dataset(exchange)?;
+    respond_with_facts(exchange, (media_type, Syntax::Text(format)), answer, held).await
+}
+
+/// As [`respond_with_quads`], but the request may also ask for a format without graphs.
+pub async fn respond_with_statements(
+    exchange: &Exchange<'_>,
+    answer: Answer,
+    held: impl Send + 'static,
+) -> Result<Response, Problem> {
+    respond_with_facts(exchange, negotiate::statements(exchange)?, answer, held).await
+}
+
+/// Responds with a few rows that the gateway has made.
+pub fn table<const N: usize>(
+    exchange: &Exchange<'_>,
+    variables: [&str; N],
+    rows: impl Iterator<Item = [Term; N]>,
+) -> Result<Response, Problem> {
+    let (media_type, format) = negotiate::rows(exchange)?;
+    let text = Text::default();
+    let serializer = Serializer::Rows(Box::new(Rows::start(format, text.output(), &variables.map(str::to_owned))?));
+    send_whole(exchange, media_type, serializer, &text, rows)
+}
+
+/// Responds with a few triples that the gateway has made.
+pub fn graph(exchange: &Exchange<'_>, triples: Vec<[Term; 3]>) -> Result<Response, Problem> {
+    let (media_type, syntax) = negotiate::triples(exchange)?;
+    let text = Text::default();
+    send_whole(exchange, media_type, Serializer::of_facts(syntax, BTreeMap::new(), &text)?, &text, triples.into_iter())
+}
+
+async fn respond_with_facts(
+    exchange: &Exchange<'_>,
+    (media_type, syntax): (&'static str, Syntax),
+    answer: Answer,
+    held: impl Send + 'static,
+) -> Result<Response, Problem> {
+    let text = Text::default();
+    let serializer = start_rdf(exchange, syntax, answer.version(), &text).await?;
+    send(exchange, media_type, Chunks::new(exchange, answer, serializer, text)?, held).await
+}
+
+/// A document with the prefixes of the database, if its format has prefixes and the caller may see them.
+async fn start_rdf(
+    exchange: &Exchange<'_>,
+    syntax: Syntax,
+    version: Version,
+    text: &Text,
+) -> Result<Serializer, Problem> {
+    let has_prefixes = matches!(syntax, Syntax::Binary | Syntax::Text(Format::Turtle | Format::TriG | Format::RdfXml));
+    let prefixes = match has_prefixes && exchange.caller.has(Right::ReadPrefixes) {
+        true => exchange.known.settings(&exchange.client()?, version).await?.prefixes.clone(),
+        false => BTreeMap::new(),
+    };
+    Ok(Serializer::of_facts(syntax, prefixes, text)?)
+}
+
+fn send_whole<const N: usize>(
+    exchange: &Exchange<'_>,
+    media_type: &'static str,
+    mut serializer: Serializer,
+    text: &Text,
+    rows: impl Iterator<Item = [Term; N]>,
+) -> Result<Response, Problem> {
+    for row in rows {
+        serializer.write(row.map(Some).into())?;
+    }
+    serializer.finish()?;
+    Coding::accepted(&exchange.head.headers).respond(media_type, std::mem::take(&mut text.bytes()))
+}
+
+async fn send(
+    exchange: &Exchange<'_>,
+    media_type: &'static str,
+    mut chunks: Chunks,
+    held: impl Send + 'static,
+) -> Result<Response, Problem> {
+    let coding = Coding::accepted(&exchange.head.headers);
+    let first = chunks.next().await?;
+    if chunks.has_ended() {
+        return coding.respond(media_type, first);
+    }
+    let mut encoder = coding.encoder()?;
+    let first = Bytes::from(encoder.encode(first, false)?);
+    let rest = stream::try_unfold((chunks, encoder), |(mut chunks, mut encoder)| async move {
+        if chunks.has_ended() {
+            return Ok(None);
+        }
+        // Rows may be at hand for a long time, and other requests need this thread, too.
+        tokio::task::yield_now().await;
+        let chunk = chunks.next().await?;
+        Ok(Some((encoder.encode(chunk, chunks.has_ended())?.into(), (chunks, encoder))))
+    });
+    let chunks = stream::iter([Ok(first)]).chain(rest).boxed();
+    Ok(coding.label(Box::pin(deliver::respond(exchange, media_type, chunks, held)).await?))
+}
+
+struct Chunks {
+    answer: Answer,
+    window: Window,
+    /// None after the last row.
+    serializer: Option<Serializer>,
+    text: Text,
+    rows: u64,
+    record: Record,
+}
+
+impl Chunks {
+    fn new(exchange: &Exchange<'_>, answer: Answer, serializer: Serializer, text: Text) -> Result<Chunks, Problem> {
+        let window = Window::of(exchange)?;
+        Ok(Chunks { answer, window, serializer: Some(serializer), text, rows: 0, record: exchange.record.clone() })
+    }
+
+    async fn next(&mut self) -> Result<Vec<u8>, Problem> {
+        while self.text.bytes().len() < CHUNK_BYTES {
+            let Some(mut serializer) = self.serializer.take() else { break };
+            match self.window.next(&mut self.answer).await? {
+                Some(row) => {
+                    serializer.write(row)?;
+                    self.rows += 1;
+                    self.serializer = Some(serializer);
+                }
+                None => serializer.finish()?,
+            }
+        }
+        self.record.rows(self.rows);
+        Ok(std::mem::take(&mut self.text.bytes()))
+    }
+
+    fn has_ended(&self) -> bool {
+        self.serializer.is_none()
+    }
+}
+
+enum Serializer {
+    Rows(Box<Rows<BufWriter<Text>>>),
+    /// It leaves out the graphs of facts.
+    Triples(Box<Triples<BufWriter<Text>>>),
+    Quads(Box<Triples<BufWriter<Text>>>),
+    Binary(BinaryRdf<BufWriter<Text>>),
+}
+
+impl Serializer {
+    fn of_facts(syntax: Syntax, prefixes: BTreeMap<String, String>, text: &Text) -> Result<Serializer, WriteError> {
+        let Syntax::Text(format) = syntax else {
+            return Ok(Serializer::Binary(BinaryRdf::start(text.output(), prefixes)?));
+        };
+        let document = Box::new(Triples::start(format, text.output()).with_prefixes(prefixes));
+        Ok(if negotiate::has_graphs(format) { Serializer::Quads(document) } else { Serializer::Triples(document) })
+    }
+
+    fn write(&mut self, row: Row) -> Result<(), WriteError> {
+        match self {
+            Serializer::Rows(rows) => rows.write(&[row]),
+            Serializer::Triples(triples) => triples.write(&[fact_of(row)?.0]),
+            Serializer::Quads(quads) => {
+                fact_of(row).and_then(|(triple, graph)| quads.write_in_graph(&triple, graph.as_ref()))
+            }
+            Serializer::Binary(quads) => fact_of(row).and_then(|(triple, graph)| quads.write(&triple, graph.as_ref())),
+        }
+    }
+
+    fn finish(self) -> Result<(), WriteError> {
+        let mut output = match self {
+            Serializer::Rows(rows) => rows.finish()?,
+            Serializer::Triples(document) | Serializer::Quads(document) => document.finish()?,
+            Serializer::Binary(document) => document.finish()?,
+        };
+        Ok(output.flush()?)
+    }
+}
+
+/// The triple in the first three columns of a row, and the graph in the fourth, if it has one.
+fn fact_of(row: Row) -> Result<([Term; 3], Option<Term>), WriteError> {
+    let mut columns = row.into_iter();
+    match std::array::from_fn(|_| columns.next().flatten()) {
+        [Some(subject), Some(predicate), Some(object), graph] => Ok(([subject, predicate, object], graph)),
+        _ => Err(WriteError::Row("a fact without three terms".into())),
+    }
+}
+
+/// What a serializer has written. It is shared, because serializers keep their output until the end.
+#[derive(Clone, Default)]
+struct Text(Arc<Mutex<Vec<u8>>>);
+
+impl Text {
+    /// The output of a serializer.
+    fn output(&self) -> BufWriter<Text> {
+        BufWriter::with_capacity(1024, self.clone())
+    }
+
+    fn bytes(&self) -> MutexGuard<'_, Vec<u8>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Write for Text {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.bytes().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,495 @@
+//! RDF in the body of a request: parsed on a thread while it arrives, and added to a transaction.
+
+use crate::http::body::{self, Incoming, SizeLimit};
+use crate::http::encoding::Coding;
+use crate::http::negotiate::{BINARY_RDF, GRAPHS, essence, list};
+use crate::http::problem::Problem;
+use crate::pipeline::exchange::Exchange;
+use crate::rights::Right;
+use crate::share::Work;
+use beam_client::{Builder, BulkTransaction, LoadId, NamedLoad, Receipt};
+use beam_engine::MEMORY_BYTES;
+use beam_rdf::read::{Allowance, Encoding, Format, OddTerms, Options, Progress, Quad, ReadError};
+use beam_wire::{Code, Term};
+use bytes::{Buf, Bytes};
+use futures::stream::{BoxStream, Stream, StreamExt, TryStreamExt};
+use mime::Mime;
+use std::io::{self, Read};
+use std::path::Path;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use tokio::sync::mpsc;
+
+/// Chunks that wait for the parser, and batches that wait for the transaction: enough to keep both busy.
+pub const WAITING_MAX: usize = 4;
+/// The size of a batch of facts.
+pub const BATCH_BYTES: usize = 256 << 10;
+
+/// How many times the limit of a body its facts may have, with all names written out. Otherwise, long prefixes would evade that limit.
+const EXPANSION_MAX: u64 = 100;
+
+/// The prefixes and the ignored keys that are kept of all files of a form.
+const NAMES_MAX: usize = 1000;
+
+/// What the parser of forms may buffer: the text before a file, and its headers. It searches all of that again for each chunk.
+const FORM_BUFFER_BYTES_MAX: usize = 2 << 20;
+
+/// Media types that say nothing about the format, which the content must show then.
+const PACKED: [&str; 9] = [
+    BINARY_RDF,
+    "application/octet-stream",
+    "application/zip",
+    "application/x-zip-compressed",
+    "application/gzip",
+    "application/x-gzip",
+    "application/zstd",
+    "application/x-bzip2",
+    "application/x-xz",
+];
+
+/// Where facts go.
+pub enum Destination {
+    /// Into one graph; none is the default graph. Facts that name another one are refused.
+    Graph(Option<Term>),
+    /// Into the graphs that they name. Others go into this one, but in a format for datasets into the default graph.
+    Dataset(Option<Term>),
+}
+
+impl Destination {
+    /// How a document is read for it. `store` is the URL of the graph store.
+    fn options(&self, syntax: Syntax, store: String) -> Options {
+        let (Destination::Graph(graph) | Destination::Dataset(graph)) = self;
+        let keeps_default_graph = matches!(self, Destination::Dataset(_));
+        let has_graphs = matches!(syntax.format.or(syntax.expected), Some(Format::NQuads | Format::TriG));
+        let base = match graph {
+            Some(Term::Iri(iri)) if !(keeps_default_graph && has_graphs) => iri.clone(),
+            _ => store,
+        };
+        let Syntax { format, expected, encoding } = syntax;
+        Options {
+            format,
+            expected,
+            encoding,
+            base: Some(base),
+            graph: graph.clone(),
+            keeps_default_graph,
+            ..Options::default()
+        }
+    }
+}
+
+/// Where facts go whose caller checks and writes them itself, and how they are read.
+pub struct Forward {
+    /// It replaces the URL of the graph store as the base of relative IRIs.
+    pub base: Option<String>,
+    /// The labels of blank nodes name the nodes of the database.
+    pub keeps_labels: bool,
+    pub batches: mpsc::Sender<Vec<Quad>>,
+}
+
+/// What a body had.
+#[derive(Default)]
+pub struct Uploaded {
+    pub facts: u64,
+    /// The facts that went into the graph that the destination names.
+    pub triples: u64,
+    pub prefixes: Vec<(String, String)>,
+    /// Keys of JSON-LD that no context defines.
+    pub ignored_keys: Vec<String>,
+    /// The hash of its documents.
+    pub content: blake3::Hasher,
+    /// Its name in the history, if it has the names of files.
+    pub load: Option<LoadId>,
+    /// The first files of a form.
+    files: Vec<String>,
+}
+
+/// A body that has not been read yet.
+pub struct Upload<'e> {
+    reader: Reader<'e>,
+    content: Content,
+    chunks: BoxStream<'static, Result<Bytes, Problem>>,
+}
+
+enum Content {
+    Document(Syntax),
+    /// Several files, between these boundaries.
+    Multipart(String),
+}
+
+#[derive(Clone, Copy)]
+struct Syntax {
+    /// The format that the sender has declared.
+    format: Option<Format>,
+    /// The format that a browser has guessed. The content may overrule it.
+    expected: Option<Format>,
+    encoding: Option<Encoding>,
+}
+
+impl<'e> Upload<'e> {
+    /// Checks what the headers say of the body.
+    pub fn of(exchange: &'e Exchange<'e>, body: Incoming) -> Result<Upload<'e>, Problem> {
+        // The parser recognizes the coding by itself.
+        Coding::of_request(&exchange.head.headers)?;
+        let media_type = body::media_type(&exchange.head.headers);
+        let form = media_type.as_ref().filter(|media_type| media_type.essence_str() == "multipart/form-data");
+        let content = match form.and_then(|form| form.get_param(mime::BOUNDARY)) {
+            Some(boundary) => Content::Multipart(boundary.to_string()),
+            None => Content::Document(Syntax::of_body(media_type.as_ref())?),
+        };
+        let (limit, allowance) = limits(exchange);
+        let reader = Reader { exchange, limit, allowance, fact_bytes: Arc::default() };
+        Ok(Upload { reader, content, chunks: body::chunks(body, limit)?.boxed() })
+    }
+
+    /// Reads all facts, and adds them to the transaction if there is one.
+    pub async fn insert(
+        self,
+        to: &Destination,
+        transaction: Option<&mut BulkTransaction>,
+    ) -> Result<Uploaded, Problem> {
+        let exchange = self.reader.exchange;
+        let sink =
+            self.read(Sink { to, transaction, kept: None, forward: None, uploaded: Uploaded::default() }).await?;
+        let Sink { transaction, mut uploaded, .. } = sink;
+        if let Some(transaction) = transaction {
+            uploaded.load = name_in_history(exchange, &uploaded, transaction).await?;
+        }
+        Ok(uploaded)
+    }
+
+    /// The triples of all its graphs, if they fit into the text of a query. Nothing is written.
+    pub async fn triples(self) -> Result<Vec<[Term; 3]>, Problem> {
+        let sink = Sink {
+            to: &Destination::Dataset(None),
+            transaction: None,
+            kept: Some(Vec::new()),
+            forward: None,
+            uploaded: Uploaded::default(),
+        };
+        Ok(self.read(sink).await?.kept.unwrap_or_default())
+    }
+
+    /// Sends all facts to a channel, with the graphs that they name.
+    pub async fn forward(self, forward: &Forward) -> Result<Uploaded, Problem> {
+        let (to, forward) = (&Destination::Dataset(None), Some(forward));
+        Ok(self
+            .read(Sink { to, transaction: None, kept: None, forward, uploaded: Uploaded::default() })
+            .await?
+            .uploaded)
+    }
+
+    async fn read<'s>(self, mut sink: Sink<'s>) -> Result<Sink<'s>, Problem> {
+        let Upload { reader, content, chunks } = self;
+        let exchange = reader.exchange;
+        let _parser = exchange.permit(Work::Upload).await?;
+
+        let reading = async {
+            let boundary = match content {
+                Content::Document(syntax) => return reader.insert("body", syntax, chunks, &mut sink).await,
+                Content::Multipart(boundary) => boundary,
+            };
+            let buffered = AtomicUsize::new(0);
+            let mut form = multer::Multipart::new(one_at_a_time(bounded(chunks, &buffered)), boundary);
+            let mut has_file = false;
+            while let Some(file) = form.next_field().await.map_err(invalid_form)? {
+                if file.name() == Some("graph") && file.file_name().is_none() {
+                    let detail =
+                        "the form has a field `graph`: name the graph in the URL, as ?graph=IRI. Nothing was changed";
+                    return Err(Problem::invalid(detail));
+                }
+                has_file = true;
+                let syntax = Syntax::of_file(file.content_type(), file.file_name())?;
+                let name = file.file_name().or(file.name()).unwrap_or("body").to_owned();
+                if file.file_name().is_some() && sink.uploaded.files.len() < NAMES_MAX {
+                    sink.uploaded.files.push(name.clone());
+                }
+                let chunks = file.inspect(|_| buffered.store(0, Relaxed)).map_err(invalid_form);
+                reader.insert(&name, syntax, chunks, &mut sink).await?;
+                buffered.store(0, Relaxed);
+            }
+            if has_file { Ok(()) } else { Err(Problem::invalid("the form has no file. Nothing was changed")) }
+        };
+        exchange.receive(exchange.caller.limits.transfer_timeout, reading).await?;
+        Ok(sink)
+    }
+}
+
+/// The limit of a body with RDF, and what its parser may use.
+pub fn limits(exchange: &Exchange<'_>) -> (SizeLimit, Allowance) {
+    let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
+    let allowance = match exchange.upload_bytes() {
+        Some(memory_bytes) => Allowance::new(limit.bytes, memory_bytes).holding_little_text(),
+        None => Allowance::new(limit.bytes, MEMORY_BYTES as u64),
+    };
+    (limit, allowance)
+}
+
+/// What the request wants for odd terms. Only an admin may keep them, because other programs may then refuse the database's exports.
+pub fn odd_terms(exchange: &Exchange<'_>) -> Result<OddTerms, Problem> {
+    match exchange.parameters.one("odd-terms")? {
+        None | Some("refuse") => Ok(OddTerms::Refuse),
+        Some("keep") => exchange.caller.require(Right::KeepOddTerms).map(|()| OddTerms::Keep),
+        Some(other) => Err(Problem::invalid(format!("`odd-terms` must be refuse or keep, not {other:?}"))),
+    }
+}
+
+/// The encoding that the `charset` of a media type names, unless that is UTF-8.
+pub fn encoding(media_type: Option<&Mime>) -> Result<Option<Encoding>, Problem> {
+    let charset =
+        media_type.and_then(|media_type| media_type.get_param(mime::CHARSET)).filter(|name| *name != mime::UTF_8);
+    let unknown = |name| Problem::media_type(format!("the charset {name} is unknown: use UTF-8"));
+    charset.map(|name| Encoding::from_name(name.as_str()).ok_or_else(|| unknown(name))).transpose()
+}
+
+/// Makes the transaction a load with the names in the parameters `file`, or else with those of the form. The
+/// [sweep](crate::pipeline::key::sweep) deletes the receipts: another write right now would outdate the version that the response names.
+async fn name_in_history(
+    exchange: &Exchange<'_>,
+    uploaded: &Uploaded,
+    transaction: &mut BulkTransaction,
+) -> Result<Option<LoadId>, Problem> {
+    let mut names = Vec::from_iter(exchange.parameters.all("file").take(NAMES_MAX));
+    if names.is_empty() {
+        names.extend(uploaded.files.iter().map(String::as_str));
+    }
+    let (client, load, mut facts) = (exchange.client()?, NamedLoad::new(), uploaded.facts);
+    for name in names {
+        if let Some(receipt) = client.load_receipt(&load, name, std::mem::take(&mut facts)).await? {
+            transaction.insert(receipt, Some(Receipt::graph())).await?;
+        }
+    }
+    // Views take the first receipt in the entry of a commit for that of its key, so these travel in a part.
+    if load.id().is_some() && exchange.head.headers.contains_key(crate::pipeline::key::HEADER) {
+        transaction.flush().await?;
+    }
+    Ok(load.id())
+}
+
+/// Takes the facts of all documents of a body.
+struct Sink<'s> {
+    to: &'s Destination,
+    transaction: Option<&'s mut BulkTransaction>,
+    kept: Option<Vec<[Term; 3]>>,
+    forward: Option<&'s Forward>,
+    uploaded: Uploaded,
+}
+
+/// Fails if the chunks exceed [`FORM_BUFFER_BYTES_MAX`] before `buffered` is reset.
+fn bounded<'a>(
+    chunks: BoxStream<'a, Result<Bytes, Problem>>,
+    buffered: &'a AtomicUsize,
+) -> impl Stream<Item = Result<Bytes, Problem>> + Send + Unpin + 'a {
+    chunks.map(|chunk| {
+        let chunk = chunk?;
+        if buffered.fetch_add(chunk.len(), Relaxed) + chunk.len() > FORM_BUFFER_BYTES_MAX {
+            let detail = format!(
+                "the form has more than {FORM_BUFFER_BYTES_MAX} bytes outside of its files: check its boundary"
+            );
+            return Err(Problem::of_code(Code::TooLarge, detail));
+        }
+        Ok(chunk)
+    })
+}
+
+/// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that arrives together with the end.
+fn one_at_a_time<T>(chunks: impl Stream<Item = T> + Unpin) -> impl Stream<Item = T> {
+    futures::stream::unfold(chunks, |mut chunks| async {
+        tokio::task::yield_now().await;
+        Some((chunks.next().await?, chunks))
+    })
+}
+
+fn invalid_form(error: multer::Error) -> Problem {
+    let problem = Problem::invalid(format!("the multipart body is invalid: {error}"));
+    let multer::Error::StreamReadFailed(cause) = error else { return problem };
+    cause.downcast().map_or(problem, |cause| *cause)
+}
+
+impl Syntax {
+    fn of_body(media_type: Option<&Mime>) -> Result<Syntax, Problem> {
+        let format = format_of(media_type);
+        if format.is_none() && !media_type.is_some_and(|media_type| PACKED.contains(&media_type.essence_str())) {
+            let types = list(GRAPHS);
+            let detail = format!(
+                "Content-Type must be one of {types}, application/zip, or application/octet-stream to let the content decide"
+            );
+            return Err(Problem::media_type(detail));
+        }
+        Ok(Syntax { format, expected: None, encoding: encoding(media_type)? })
+    }
+
+    /// Browsers and curl guess the types of files badly, so a file's name counts first.
+    fn of_file(media_type: Option<&Mime>, file: Option<&str>) -> Result<Syntax, Problem> {
+        let expected = file.and_then(|file| Format::of_path(Path::new(file))).or(format_of(media_type));
+        Ok(Syntax { format: None, expected, encoding: encoding(media_type)? })
+    }
+}
+
+fn format_of(media_type: Option<&Mime>) -> Option<Format> {
+    let essence_of_type = media_type.map(Mime::essence_str);
+    GRAPHS.iter().find(|(known, _)| Some(essence(known)) == essence_of_type).map(|(_, format)| *format)
+}
+
+/// Reads the documents of one body.
+struct Reader<'e> {
+    exchange: &'e Exchange<'e>,
+    limit: SizeLimit,
+    allowance: Allowance,
+    /// The size of the facts so far.
+    fact_bytes: Arc<AtomicU64>,
+}
+
+/// The parser has a thread of its own, which would go on after the request has timed out or its client has left.
+impl Drop for Reader<'_> {
+    fn drop(&mut self) {
+        self.allowance.cancel();
+    }
+}
+
+impl Reader<'_> {
+    async fn insert(
+        &self,
+        name: &str,
+        syntax: Syntax,
+        chunks: impl Stream<Item = Result<Bytes, Problem>>,
+        sink: &mut Sink<'_>,
+    ) -> Result<(), Problem> {
+        let (output, mut batches) = mpsc::channel(WAITING_MAX);
+        let (receiving, input) = pipe(self.exchange, chunks);
+        let base = sink.forward.and_then(|forward| forward.base.clone()).unwrap_or_else(|| self.exchange.url("store"));
+        let keeps_labels = sink.forward.is_some_and(|forward| forward.keeps_labels);
+        let options = Options { keeps_labels, odd_terms: odd_terms(self.exchange)?, ..sink.to.options(syntax, base) };
+        let parsing = self.parse(name.to_owned(), options, input, output);
+        let inserting = async {
+            let (Destination::Graph(own) | Destination::Dataset(own)) = sink.to;
+            while let Some(batch) = batches.recv().await {
+                if let Some(forward) = sink.forward {
+                    sink.uploaded.facts += batch.len() as u64;
+                    let ended = |_| Problem::of_code(Code::Internal, "the request has ended before its body");
+                    forward.batches.send(batch).await.map_err(ended)?;
+                    continue;
+                }
+                if let Some(kept) = &mut sink.kept {
+                    SizeLimit { bytes: beam_client::TEXT_BYTES_MAX as u64, advice: "send fewer shapes" }
+                        .check(self.fact_bytes.load(Relaxed))?;
+                    kept.extend(batch.into_iter().map(|quad| quad.fact));
+                    continue;
+                }
+                for Quad { fact, graph } in batch {
+                    if matches!(sink.to, Destination::Graph(_)) && graph != *own {
+                        return Err(Problem::invalid(format!(
+                            "{name} has facts of another graph: POST it to /store?dataset, which puts facts into the graphs that they name"
+                        )));
+                    }
+                    self.exchange.may_write(graph.as_ref())?;
+                    sink.uploaded.triples += u64::from(graph == *own);
+                    sink.uploaded.facts += 1;
+                    if let Some(transaction) = &mut sink.transaction {
+                        transaction.insert(fact, graph).await?;
+                    }
+                }
+                // While batches wait, nothing else would let this thread serve other requests.
+                tokio::task::yield_now().await;
+            }
+            Ok(())
+        };
+        let (content, progress, ()) = futures::try_join!(receiving, parsing, inserting)?;
+        let uploaded = &mut sink.uploaded;
+        uploaded.content.update(content.as_bytes());
+        uploaded.prefixes.extend(progress.prefixes());
+        uploaded.prefixes.truncate(NAMES_MAX);
+        uploaded.ignored_keys.extend(progress.ignored_keys());
+        uploaded.ignored_keys.truncate(NAMES_MAX);
+        Ok(())
+    }
+
+    async fn parse(
+        &self,
+        name: String,
+        options: Options,
+        input: Input,
+        output: mpsc::Sender<Vec<Quad>>,
+    ) -> Result<Progress, Problem> {
+        let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
+        let (fact_bytes, fact_bytes_max) = (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
+        let parse = move || {
+            let problem = |error: ReadError| match allowance.is_exceeded() {
+                true => Problem::of_code(Code::TooLarge, format!("{error}. Nothing was changed")),
+                false => error.into(),
+            };
+            let mut quads =
+                options.read_body(input, &name, options.format, load, allowance.clone()).map_err(problem)?;
+            loop {
+                let (mut batch, mut bytes) = (Vec::new(), 0);
+                while bytes < BATCH_BYTES
+                    && let Some(quad) = quads.next().transpose().map_err(problem)?
+                {
+                    let own_bytes = Builder::bytes_of(&quad.fact, quad.graph.as_ref());
+                    if fact_bytes.fetch_add(own_bytes as u64, Relaxed) > fact_bytes_max {
+                        let detail = format!(
+                            "with all names written out, the facts exceed {EXPANSION_MAX} times the limit of the body: split it"
+                        );
+                        return Err(Problem::of_code(Code::TooLarge, detail));
+                    }
+                    bytes += size_of::<Quad>() + own_bytes;
+                    batch.push(quad);
+                    allowance.release();
+                }
+                // Without a receiver, the request has ended.
+                if batch.is_empty() || output.blocking_send(batch).is_err() {
+                    return Ok(quads.progress());
+                }
+            }
+        };
+        let parsed = self.exchange.env().blocking(parse).await;
+        self.limit.check(self.allowance.used())?;
+        if self.allowance.holds_too_much() {
+            let detail = format!(
+                "a statement or a JSON-LD document exceeds the {} bytes that the memory limit allows: split it, or send N-Quads",
+                self.allowance.held_bytes_max()
+            );
+            return Err(Problem::of_code(Code::TooLarge, detail));
+        }
+        parsed
+    }
+}
+
+/// Passes chunks to a parser's thread. The future receives them, and returns their hash.
+pub fn pipe(
+    exchange: &Exchange<'_>,
+    chunks: impl Stream<Item = Result<Bytes, Problem>>,
+) -> (impl Future<Output = Result<blake3::Hash, Problem>>, Input) {
+    let (to_parser, input) = mpsc::channel(WAITING_MAX);
+    let receiving = async move {
+        let mut chunks = pin!(chunks);
+        let mut content = blake3::Hasher::new();
+        while let Some(chunk) = exchange.receive(exchange.timeout()?, chunks.try_next()).await? {
+            content.update(&chunk);
+            if to_parser.send(chunk).await.is_err() {
+                // The parser has ended. If it has failed, it gets its turn to say why.
+                tokio::task::yield_now().await;
+            }
+        }
+        Ok(content.finalize())
+    };
+    (receiving, Input { chunks: input, current: Bytes::new() })
+}
+
+/// The body, for a thread that may block.
+pub struct Input {
+    chunks: mpsc::Receiver<Bytes>,
+    current: Bytes,
+}
+
+impl Read for Input {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.current.is_empty()
+            && let Some(chunk) = self.chunks.blocking_recv()
+        {
+            self.current = chunk;
+        }
+        (&mut self.current).reader().read(into)
+    }
+}

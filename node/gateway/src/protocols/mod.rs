@@ -1,0 +1,11 @@
+//! The protocols. They translate requests for the [pipeline](crate::pipeline), and its results into their responses.
+
+pub mod bindings;
+pub mod changes;
+pub mod datasets;
+pub mod description;
+pub mod patch;
+pub mod rdf4j;
+pub mod shacl;
+pub mod sparql;
+pub mod store;
