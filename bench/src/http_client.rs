@@ -16,12 +16,20 @@ const READ_BYTES: usize = 2048;
 pub struct HttpClient<S> {
     socket: S,
     path: &'static str,
+    /// Empty, or a header with its line end.
+    authorization: String,
     received: BytesMut,
+    /// The header `Location` of the last response.
+    pub location: Option<String>,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
     pub fn new(socket: S, path: &'static str) -> Self {
-        HttpClient { socket, path, received: BytesMut::new() }
+        HttpClient { socket, path, authorization: String::new(), received: BytesMut::new(), location: None }
+    }
+
+    pub fn with_token(self, secret: &str) -> Self {
+        HttpClient { authorization: format!("Authorization: Bearer {secret}\r\n"), ..self }
     }
 
     /// Posts a query as a form, and returns the result. Virtuoso 7.2.5 never answers a query that is the body itself.
@@ -50,22 +58,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
         accepted: &str,
         body: &str,
     ) -> Result<Bytes> {
-        let (host, length) = (" HTTP/1.1\r\nHost: localhost\r\nContent-Type: ", body.len().to_string());
-        let request = [
-            method,
-            " ",
-            path,
-            host,
-            media_type,
-            "\r\nAccept: ",
-            accepted,
-            "\r\nContent-Length: ",
-            &length,
-            "\r\n\r\n",
-            body,
-        ];
-        self.socket.write_all(request.concat().as_bytes()).await?;
-        let (status, length) = self.parse(head).await?;
+        self.begin(method, path, [media_type, accepted], body, body.len()).await?;
+        let Head { status, length, location } = self.parse(head).await?;
+        self.location = location;
         let body = match length {
             Some(length) => self.take(length).await?,
             None if status == 204 => BytesMut::new(),
@@ -73,6 +68,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
         };
         ensure!(matches!(status, 200 | 201 | 204), "status {status}: {}", String::from_utf8_lossy(&body));
         Ok(body.freeze())
+    }
+
+    /// Sends a request whose body has `length` bytes, of which `body` may be only the first ones.
+    pub async fn begin(
+        &mut self,
+        method: &str,
+        path: &str,
+        [media_type, accepted]: [&str; 2],
+        body: &str,
+        length: usize,
+    ) -> Result<()> {
+        let request = format!(
+            "{method} {path} HTTP/1.1\r\nHost: localhost\r\n{}Content-Type: {media_type}\r\nAccept: {accepted}\r\n\
+             Content-Length: {length}\r\n\r\n{body}",
+            self.authorization
+        );
+        Ok(self.socket.write_all(request.as_bytes()).await?)
     }
 
     async fn chunks(&mut self) -> Result<BytesMut> {
@@ -114,16 +126,24 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
     }
 }
 
-/// The status of a response, and the length of its body unless that is chunked.
-type Head = (u16, Option<usize>);
+struct Head {
+    status: u16,
+    /// That of the body, unless that is chunked.
+    length: Option<usize>,
+    location: Option<String>,
+}
 
 fn head(bytes: &[u8]) -> Result<Status<(usize, Head)>> {
     let mut headers = [EMPTY_HEADER; HEADERS_MAX];
     let mut response = Response::new(&mut headers);
     let Status::Complete(used) = response.parse(bytes)? else { return Ok(Status::Partial) };
-    let length = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"));
-    let length = length.map(|header| anyhow::Ok(from_utf8(header.value)?.parse()?)).transpose()?;
-    Ok(Status::Complete((used, (response.code.context("a response has no status")?, length))))
+    let header = |name: &str| {
+        let found = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
+        found.map(|header| from_utf8(header.value)).transpose()
+    };
+    let length = header("content-length")?.map(str::parse).transpose()?;
+    let location = header("location")?.map(str::to_owned);
+    Ok(Status::Complete((used, Head { status: response.code.context("a response has no status")?, length, location })))
 }
 
 #[cfg(test)]

@@ -46,6 +46,7 @@ mod shaped;
 mod shared_scan;
 mod small;
 mod spatial;
+mod teams;
 mod text;
 mod traffic;
 mod turns;
@@ -102,6 +103,8 @@ enum Bench {
     Patch(patch::Args),
     /// Query beside other databases, and write beside 1,000 idle ones, compared with a cluster that has one database
     Databases(databases::Args),
+    /// Query and update beside a token that takes all it can, compared with an idle server; commit in the graphs of four teams
+    Teams(teams::Args),
     /// Search texts, compared with tantivy, and load them with and without an index
     Text(text::Args),
     /// Query a million points by windows, radii and countries, compared with PostGIS, and load them with and without an index
@@ -144,6 +147,7 @@ fn main() -> ExitCode {
         first == "node"
             || first == "serve"
             || first == "log"
+            || first == "token"
             || first == "backup"
             || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
     }) {
@@ -176,6 +180,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Graphs(args) => graphs::run(args)?,
         Bench::Patch(args) => patch::run(args)?,
         Bench::Databases(args) => databases::run(args)?,
+        Bench::Teams(args) => teams::run(args)?,
         Bench::Text(args) => text::run(args)?,
         Bench::Spatial(args) => spatial::run(args)?,
         Bench::Inference(args) => university::inference::run(args)?,
