@@ -31,6 +31,16 @@ def facts_of(subject: beam_rdf.IRI) -> int:
 
 
 class Transactions(unittest.TestCase):
+    def test_a_weaker_level_has_no_conflict_for_its_queries(self) -> None:
+        db = beam_rdf.connect(database().url)
+        subject = new_iri()
+        with db.transaction(isolation="snapshot") as transaction:
+            transaction.query(ALL, {"s": subject})
+            transaction.update(ADD_ONE, {"s": subject})
+            db.update(ADD_ONE, {"s": subject})
+        self.assertEqual(facts_of(subject), 2)
+        self.assertRaises(ValueError, db.transaction, isolation="weak")
+
     def test_a_block_commits_at_its_end_and_only_then(self) -> None:
         db = beam_rdf.connect(database().url)
         subject = new_iri()

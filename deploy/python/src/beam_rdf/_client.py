@@ -22,7 +22,7 @@ from ._failover import Gateways, Kind, Request, rounds
 from ._gateway import Response
 from ._result import Result, Row
 from ._statement import At, Bindings, Options, Parameters
-from ._transaction import Service, Transaction
+from ._transaction import Isolation, Service, Transaction
 from ._version import Version
 
 if TYPE_CHECKING:
@@ -176,12 +176,18 @@ class Client:
             version, report = self._gateways.call(request, _read_report)
         return Loaded(version, report.get("facts", 0), tuple(report.get("ignored_keys", ())))
 
-    def transaction(self) -> Transaction:
-        """Begins a serializable transaction. A `with` block commits it at its end, and rolls it back on an exception."""
-        describe = Request(Kind.CONTROL, "GET", f"{self._root}/sparql", accept="application/n-triples")
-        return Transaction(self._gateways, self.database, self._timeout, self._gateways.call(describe, Service.read))
+    def transaction(self, *, isolation: Isolation | None = None) -> Transaction:
+        """Begins a transaction. A `with` block commits it at its end, and rolls it back on an exception.
 
-    def transact(self, work: Callable[[Transaction], T], *, retry_for: float | None = None) -> T:
+        Without `isolation`, it has the level of its database, which is "serializable" by default.
+        """
+        describe = Request(Kind.CONTROL, "GET", f"{self._root}/sparql", accept="application/n-triples")
+        service = self._gateways.call(describe, Service.read)
+        return Transaction(self._gateways, self.database, self._timeout, service, isolation)
+
+    def transact(
+        self, work: Callable[[Transaction], T], *, retry_for: float | None = None, isolation: Isolation | None = None
+    ) -> T:
         """Calls `work` with a transaction, commits that, and returns what `work` has returned.
 
         After a conflict, a lost transaction or a result that was cut off, it begins again, for `retry_for` seconds, by default those
@@ -193,7 +199,7 @@ class Client:
         cut_results = 0
         while True:
             try:
-                with self.transaction() as transaction:
+                with self.transaction(isolation=isolation) as transaction:
                     return work(transaction)
             except (ConflictError, TransactionLostError, IncompleteResultError) as error:
                 cut_results += isinstance(error, IncompleteResultError)

@@ -8,7 +8,7 @@ import enum
 import os
 import threading
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal, get_args
 from urllib.parse import urljoin, urlsplit
 
 from . import _notice, _result, _statement, _terms, _upload, _version
@@ -29,6 +29,8 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 _DESCRIPTION = "http://www.w3.org/ns/sparql-service-description#"
+
+Isolation = Literal["serializable", "snapshot", "read-committed"]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,7 +65,16 @@ class Transaction:
     take turns.
     """
 
-    def __init__(self, gateways: Gateways, database: str, timeout: float | None, service: Service) -> None:
+    def __init__(
+        self,
+        gateways: Gateways,
+        database: str,
+        timeout: float | None,
+        service: Service,
+        isolation: Isolation | None = None,
+    ) -> None:
+        if isolation is not None and isolation not in get_args(Isolation):
+            raise ValueError(f"isolation must be one of {get_args(Isolation)}, not {isolation!r}")
         self.version: Version | None = None
         """The version of its commit."""
         self._gateways = gateways
@@ -81,7 +92,8 @@ class Transaction:
         self._is_lost = False
 
         path = f"/repositories/{database}/transactions"
-        self._path = f"{path}/{gateways.call(Request(Kind.CONTROL, 'POST', path), _read_name)}"
+        level = [] if isolation is None else [("isolation-level", isolation.upper().replace("-", "_"))]
+        self._path = f"{path}/{gateways.call(Request(Kind.CONTROL, 'POST', path, level), _read_name)}"
 
     def query(
         self,
