@@ -32,8 +32,8 @@
 //! was replaced ([`superseded`](recovery::superseded)).
 //!
 //! A follower acknowledges an append after one round trip to the leader, because the voters tell one another what they have
-//! flushed ([`commits`](consensus::commits)). A new leader knows at once which entries it shares with a follower that voted for
-//! it ([`search`](consensus::search)). For other followers openraft bisects from index 0, one round trip per step.
+//! flushed ([`commits`](consensus::commits)). A new leader knows at once which entries a follower lacks that voted for
+//! it ([`first_request`](consensus::first_request)).
 
 mod append;
 mod backups;

@@ -8,7 +8,7 @@ use super::forward::Forwarder;
 use crate::consensus::commits::Commits;
 use crate::consensus::leadership::Leadership;
 use crate::consensus::lease::Lease;
-use crate::consensus::network::HeartbeatBody;
+use crate::consensus::messages::HeartbeatBody;
 use crate::consensus::read_index::{Position, position, read_index};
 use beam_wire::codec;
 use beam_wire::error::CallError;

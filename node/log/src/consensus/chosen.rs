@@ -3,6 +3,7 @@
 //! A leader counts the voters that have flushed an entry, and then tells its followers. Followers that hear from the voters
 //! themselves know it sooner: [`chosen`] counts the same facts. docs/internals/log.md has the argument.
 
+use super::messages::form;
 use crate::types::{LogId, Vote};
 use beam_wire::probe::{Bug, is_planted};
 use serde::{Deserialize, Serialize};
@@ -12,8 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flushed {
     /// The vote under which it has written last.
+    #[serde(with = "form")]
     pub vote: Vote,
     /// The last entry that it has written under this vote.
+    #[serde(with = "form")]
     pub last: Option<LogId>,
 }
 

@@ -7,7 +7,8 @@
 
 use super::chosen::{Flushed, chosen};
 use super::group::Group;
-use super::network::{HeartbeatBody, Network, QUICK, encode};
+use super::messages::{HeartbeatBody, encode};
+use super::network::{Network, QUICK};
 use crate::append::queue::Queue;
 use crate::storage::store::LogStore;
 use crate::types::{LogNode, LogTypes, Watch, WatchSender};

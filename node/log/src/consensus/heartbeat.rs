@@ -9,7 +9,8 @@
 use super::answers::Answers;
 use super::group::Group;
 use super::leadership::Leadership;
-use super::network::{HeartbeatBody, Network, QUICK, encode};
+use super::messages::{HeartbeatBody, encode};
+use super::network::{Network, QUICK};
 use super::timers::KEEPALIVE;
 use super::transfer::Transfers;
 use crate::types::{LogNode, Vote};
@@ -57,7 +58,7 @@ pub(crate) async fn run(keepalives: Keepalives) {
             *keepalives.leadership.answers() = Answers::default();
         }
         keepalives.leadership.answers().set_voters(group.id(), voters);
-        // At once after an election: openraft would wait for its next tick.
+        // At once after an election: openraft would wait for the interval of its heartbeats.
         if is_elected && group.raft.trigger().heartbeat().await.is_err() {
             return;
         }
@@ -83,7 +84,7 @@ impl Keepalives {
     async fn send_on_one_connection(&self, vote: Vote, id: u64, node: &Name) -> Result<(), CallError> {
         let (env, every) = (&self.group.env, self.group.options.keepalive.min(KEEPALIVE));
         let peer = self.network.peer(node, QUICK).await?;
-        let body = encode(&HeartbeatBody::Keepalives { vote });
+        let body = encode(&HeartbeatBody::Keepalives(vote));
         let open = RaftHeartbeat { envelope: self.network.envelope(node, id), body };
         let mut calls = Vec::new();
         for _ in 0..STREAMS {

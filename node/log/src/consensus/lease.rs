@@ -16,7 +16,8 @@
 
 use super::group::Group;
 use super::leadership::Leadership;
-use super::network::{HeartbeatBody, Network, encode};
+use super::messages::{HeartbeatBody, encode};
+use super::network::Network;
 use super::options::LogOptions;
 use super::quorum::is_majority;
 use super::timers::Timers;
@@ -217,7 +218,7 @@ impl Lease {
     }
 
     async fn ask(&self, vote: Vote, id: u64, voter: &LogNode) -> Result<(), CallError> {
-        let body = encode(&HeartbeatBody::Promise { vote });
+        let body = encode(&HeartbeatBody::Promise(vote));
         let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body };
         let asked = self.group.env.now();
         let answer = self.network.ask(&voter.node, &message, self.group.timers().election_max).await?;

@@ -4,7 +4,8 @@
 //! lane of bulk data, so one that is stuck holds up neither votes nor entries.
 
 use super::group::Group;
-use super::network::{HeartbeatBody, Network, encode};
+use super::messages::{HeartbeatBody, encode};
+use super::network::Network;
 use super::quorum::is_majority;
 use crate::types::LogNode;
 use beam_wire::codec;

@@ -5,19 +5,18 @@
 //! records cost availability at most: the acknowledgement of one node never counts as another's.
 //!
 //! Replication is pipelined: one ordered stream carries requests as openraft makes them, and the answers arrive in the
-//! same order. This module answers for a peer only from what the peer has reported: where its log ended when it voted
-//! ([`Search`]), and that it followed this leader a moment ago ([`Client::has_accepted`]).
+//! same order. This module answers for a peer only if the peer has reported a moment ago that it follows this leader
+//! ([`Client::has_accepted`]).
 
 use super::envelope::{Misdirected, Receiver, check};
-use super::link_probe::Examination;
+use super::first_request;
+use super::messages::{Candidacy, Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode};
 use super::raft_clock;
-use super::search::Search;
-use super::succession::Missed;
 use super::votes::Accepted;
 use crate::membership::witness;
 use crate::membership::witness::Witness;
 use crate::storage::store::LogStore;
-use crate::types::{LogId, LogNode, LogTypes, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Vote, Watch};
+use crate::types::{LogId, LogNode, LogTypes, Snapshot, SnapshotData, StoredMembership, Vote, Watch};
 use beam_wire::codec;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::{CallError, Code};
@@ -35,10 +34,9 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
@@ -58,48 +56,6 @@ const ANSWER_PAUSE: Duration = Duration::from_millis(5);
 
 /// The lane of votes and heartbeats, which must not queue behind the entries for a slow follower.
 pub const QUICK: Lane = Lane::Calls;
-
-/// The body of a [`RaftVote`].
-#[derive(Debug, Serialize, Deserialize)]
-pub enum VoteBody {
-    Vote(VoteRequest<LogTypes>),
-    PreVote(VoteRequest<LogTypes>),
-    /// As `Vote`, from a successor that a majority has agreed on ([`super::succession`]).
-    Succession(VoteRequest<LogTypes>),
-}
-
-/// The first message of a [`RaftHeartbeat`].
-#[derive(Debug, Serialize, Deserialize)]
-pub enum HeartbeatBody {
-    /// A heartbeat of openraft, which is answered.
-    Ask(AppendEntriesRequest<LogTypes>),
-    /// Keepalives follow, one item each: the sender leads under this vote. None is answered.
-    Keepalives { vote: Vote },
-    /// Reports follow of what the sender has flushed ([`super::chosen::Flushed`]), one item each. None is answered.
-    Flushed,
-    /// The answer is where the receiver stands ([`super::read_index::Position`]).
-    Position,
-    /// The sender no longer hears the leader. The answer is empty.
-    Missed(Missed),
-    /// Retired, and refused: a leader of an earlier version would trust the promise for as long as its own timers say.
-    Lease { vote: Vote },
-    /// The leader of this vote asks for a [`super::lease::Promise`], which is the answer.
-    Promise { vote: Vote },
-    /// The sender's proposals get no answer from this leader ([`super::stall`]). The answer is empty.
-    Stalled,
-    /// Items follow that only fill the link, and so does the answer ([`super::link_probe`]).
-    Probe,
-    /// The receiver probes its own links. The answer is a `bool`: whether it would be a sound leader.
-    Examine(Examination),
-}
-
-/// The body of a [`RaftSnapshot`]. The [`Lineage`] of the log follows it, if the sender knows it.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct SnapshotBody {
-    pub vote: Vote,
-    pub meta: SnapshotMeta,
-    pub data: SnapshotData,
-}
 
 /// Connections to the other log nodes. Cheap to clone.
 #[derive(Clone)]
@@ -299,24 +255,15 @@ pub struct Client {
     raft_id: u64,
     node: Name,
     heartbeat: bool,
-    searching: Searching,
+    /// Whether openraft has made a request for entries.
+    has_begun: bool,
 }
 
-/// openraft's search for the last entry that this member's log shares with ours.
-enum Searching {
-    /// It has not begun.
-    NotYet,
-    /// Answered locally, from what the member reported when it voted.
-    Here(Search),
-    /// Answered by the member.
-    There,
-}
-
-type Appended = Result<StreamAppendResult<LogTypes>, RPCError<LogTypes>>;
+type Appended = Result<AppendResult<LogTypes>, RPCError<LogTypes>>;
 
 impl Client {
     fn new(network: Network, raft_id: u64, node: Name) -> Self {
-        Self { network, raft_id, node, heartbeat: false, searching: Searching::NotYet }
+        Self { network, raft_id, node, heartbeat: false, has_begun: false }
     }
 
     /// Another connection to the same member.
@@ -329,17 +276,27 @@ impl Client {
     }
 
     /// One request and its answer, within `within`.
-    async fn ask<C, R>(&self, within: Duration, call: impl FnOnce(Envelope) -> C) -> Result<R, CallError>
-    where
-        C: Call<Reply = RaftBytes>,
-        R: DeserializeOwned,
-    {
+    async fn ask<C: Call<Reply = RaftBytes>>(
+        &self,
+        within: Duration,
+        call: impl FnOnce(Envelope) -> C,
+    ) -> Result<RaftBytes, CallError> {
         let env = &self.network.shared.env;
         let deadline = env.now() + within;
         let timed_out = |_| CallError::elsewhere(Code::Deadline, format!("{}: no answer within {within:?}", self.node));
         let peer = env.timeout_at(deadline, self.network.peer(&self.node, QUICK)).await.map_err(timed_out)??;
-        let reply = env.timeout_at(deadline, peer.ask(&call(self.envelope()), deadline)).await.map_err(timed_out)??;
-        Ok(codec::decode(&reply.0)?)
+        env.timeout_at(deadline, peer.ask(&call(self.envelope()), deadline)).await.map_err(timed_out)?
+    }
+
+    /// A request for entries outside of the pipe.
+    async fn ask_append(
+        &self,
+        request: AppendEntriesRequest<LogTypes>,
+        within: Duration,
+    ) -> Result<AppendResult<LogTypes>, CallError> {
+        let (span, body) = (Span::of(&request), encode(&HeartbeatBody::Ask(request)));
+        let answer = self.ask(within, |envelope| RaftHeartbeat { envelope, body }).await?;
+        Ok(codec::decode::<HeartbeatAnswer>(&answer.0)?.result(span)?)
     }
 
     /// Whether this member has just said that it follows the leader that sends this heartbeat, which is then answered
@@ -359,16 +316,12 @@ impl Client {
 
     async fn ask_heartbeat(&self, request: AppendEntriesRequest<LogTypes>, within: Duration) -> Appended {
         let has_accepted = self.has_accepted(&request);
-        let (vote, prev, last) =
-            (request.vote, request.prev_log_id, request.entries.last().map(|e| e.log_id).or(request.prev_log_id));
+        let (vote, prev) = (request.vote, request.prev_log_id);
         let (client, env, reads) = (self.copy(), self.network.shared.env.clone(), self.network.accepted().reads);
         let late_from = env.now() + within;
         let (done, answered) = oneshot::channel();
         let asking = async move {
-            let body = encode(&HeartbeatBody::Ask(request));
-            let call = |envelope| RaftHeartbeat { envelope, body };
-            let answer: Result<AppendEntriesResponse<LogTypes>, _> = client.ask(within * LATE_HEARTBEATS, call).await;
-            let answer = answer.map(|answer| answer.into_stream_result(prev, last));
+            let answer = client.ask_append(request, within * LATE_HEARTBEATS).await;
             if matches!(answer, Ok(Ok(_))) && env.now() >= late_from {
                 client.network.accepted().add(client.raft_id, vote, reads);
             }
@@ -385,13 +338,17 @@ impl Client {
     async fn ask_vote(&self, body: VoteBody, within: Duration) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
         witness::before_asking(&self.network, &self.node).await.map_err(unreachable)?;
         let body = encode(&body);
-        self.ask(within, |envelope| RaftVote { envelope, body }).await.map_err(unreachable)
+        read(self.ask(within, |envelope| RaftVote { envelope, body }).await).map_err(unreachable)
     }
 }
 
 /// For how long openraft waits for a call, in real time.
 fn time_limit(option: &RPCOption) -> Duration {
     raft_clock::real_duration(option.hard_ttl())
+}
+
+fn read<M: Form>(answer: Result<RaftBytes, CallError>) -> Result<M, CallError> {
+    Ok(M::decode(&answer?)?)
 }
 
 fn stopped(_: oneshot::error::RecvError) -> RPCError<LogTypes> {
@@ -423,8 +380,8 @@ impl RaftNetworkV2<LogTypes> for Client {
                 let answer = self.ask_heartbeat(first, time_limit(&option)).await?;
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
-            if let Some(answer) = self.search(&mut first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))? {
-                return Ok(stream::iter([Ok(answer)]).boxed());
+            if !std::mem::replace(&mut self.has_begun, true) {
+                self.complete_first(&mut first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))?;
             }
             let answers = self.pipe(first, input).await.map_err(unreachable)?;
             Ok(answers.boxed())
@@ -435,13 +392,11 @@ impl RaftNetworkV2<LogTypes> for Client {
         &mut self,
         request: AppendEntriesRequest<LogTypes>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<LogTypes>, RPCError<LogTypes>> {
-        let body = encode(&HeartbeatBody::Ask(request));
-        let call = |envelope| RaftHeartbeat { envelope, body };
-        self.ask(time_limit(&option), call).await.map_err(unreachable)
+    ) -> Appended {
+        self.ask_append(request, time_limit(&option)).await.map_err(unreachable)
     }
 
-    /// openraft drops this call once a majority has elected the node. The task goes on, since [`Client::search`] needs the answer.
+    /// The answer is noted, also if a majority has elected the node before: [`Client::complete_first`] needs it.
     async fn vote(
         &mut self,
         request: VoteRequest<LogTypes>,
@@ -449,8 +404,9 @@ impl RaftNetworkV2<LogTypes> for Client {
     ) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
         let (network, raft_id, vote) = (self.network.clone(), self.raft_id, request.vote);
         network.asked().insert(raft_id, vote);
-        let succeeds = request.leadership_transfer && network.shared.succeeds.load(Ordering::SeqCst);
-        let body = if succeeds { VoteBody::Succession(request) } else { VoteBody::Vote(request) };
+        let candidacy = Candidacy::of(&request);
+        let succeeds = candidacy.is_transfer && network.shared.succeeds.load(Ordering::SeqCst);
+        let body = if succeeds { VoteBody::Succession(candidacy) } else { VoteBody::Vote(candidacy) };
         let (client, within, reads) = (self.copy(), time_limit(&option), network.accepted().reads);
         let (done, answered) = oneshot::channel();
         let asking = async move {
@@ -476,7 +432,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         request: VoteRequest<LogTypes>,
         option: RPCOption,
     ) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
-        self.ask_vote(VoteBody::PreVote(request), time_limit(&option)).await
+        self.ask_vote(VoteBody::PreVote(Candidacy::of(&request)), time_limit(&option)).await
     }
 
     async fn transfer_leader(
@@ -484,8 +440,8 @@ impl RaftNetworkV2<LogTypes> for Client {
         request: TransferLeaderRequest<LogTypes>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<LogTypes>, RPCError<LogTypes>> {
-        let body = encode(&request);
-        self.ask(time_limit(&option), |envelope| RaftTransfer { envelope, body }).await.map_err(unreachable)
+        let body = request.encode();
+        read(self.ask(time_limit(&option), |envelope| RaftTransfer { envelope, body }).await).map_err(unreachable)
     }
 
     async fn full_snapshot(
@@ -508,7 +464,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         };
         tokio::select! { biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
-            answer = sending => answer.map_err(|e| StreamingError::Network(NetworkError::new(&e))),
+            answer = sending => read(answer).map_err(|e| StreamingError::Network(NetworkError::new(&e))),
         }
     }
 
@@ -519,33 +475,16 @@ impl RaftNetworkV2<LogTypes> for Client {
 }
 
 impl Client {
-    /// Answers a request of openraft's search for the last entry that both logs share, if the answer is known.
-    /// Otherwise removes from the request the entries that the member is known to have.
-    async fn search(
-        &mut self,
-        request: &mut AppendEntriesRequest<LogTypes>,
-    ) -> io::Result<Option<StreamAppendResult<LogTypes>>> {
-        let store = &self.network.shared.store;
-        if matches!(self.searching, Searching::NotYet) {
-            // A majority may have elected this node before this voter has answered.
-            while self.network.asked().get(&self.raft_id).is_some_and(|asked| asked.leader_id == request.vote.leader_id)
-            {
-                self.network.shared.env.sleep(ANSWER_PAUSE).await;
-            }
-            let search = match self.network.log_ended(self.raft_id, &request.vote) {
-                Some(log_ends) => Search::begin(store, log_ends).await?,
-                None => None,
-            };
-            self.searching = search.map_or(Searching::There, Searching::Here);
+    /// Adds the entries that the member is known to lack: see [`first_request`].
+    async fn complete_first(&self, request: &mut AppendEntriesRequest<LogTypes>) -> io::Result<()> {
+        // A majority may have elected this node before this voter has answered.
+        while self.network.asked().get(&self.raft_id).is_some_and(|asked| asked.leader_id == request.vote.leader_id) {
+            self.network.shared.env.sleep(ANSWER_PAUSE).await;
         }
-        let Searching::Here(search) = &mut self.searching else { return Ok(None) };
-        let answer = search.answer(store, request).await?;
-        if answer.is_none() {
-            search.trim(request);
-            // From here on, only the member knows the answers.
-            self.searching = Searching::There;
+        match self.network.log_ended(self.raft_id, &request.vote).flatten() {
+            Some(last) => first_request::begin_at(last, request, &self.network.shared.store).await,
+            None => Ok(()),
         }
-        Ok(answer)
     }
 
     /// Sends requests as they come, and returns the answers in the same order.
@@ -558,14 +497,14 @@ impl Client {
         S: Stream<Item = AppendEntriesRequest<LogTypes>> + OptionalSend + Unpin + 'static,
     {
         let peer = self.network.peer(&self.node, Lane::Raft).await?;
-        let open = RaftPipe { envelope: self.envelope(), body: RaftBytes(bytes::Bytes::new()) };
+        let open = RaftPipe { envelope: self.envelope(), body: RaftBytes(READS_HINTS.into()) };
         let (mut items, replies) = peer.call(&open, CallOptions::default()).await?.split();
         let node = self.node.clone();
         let writing = async move {
             let sent: Result<(), CallError> = async {
-                items.send(&encode(&first)).await?;
+                items.send(&first.encode()).await?;
                 while let Some(request) = input.next().await {
-                    items.send(&encode(&request)).await?;
+                    items.send(&request.encode()).await?;
                 }
                 items.finish().await
             }
@@ -581,58 +520,12 @@ impl Client {
             let (mut replies, writer): (_, Task) = open?;
             match replies.next().await {
                 Ok(None) => None,
-                Ok(Some(RaftBytes(bytes))) => match codec::decode(&bytes) {
+                Ok(Some(bytes)) => match Form::decode(&bytes) {
                     Ok(answer) => Some((Ok(answer), Some((replies, writer)))),
                     Err(e) => Some((Err(unreachable(e.into())), None)),
                 },
                 Err(e) => Some((Err(unreachable(e)), None)),
             }
         }))
-    }
-}
-
-/// The body of a message between log nodes.
-pub(super) fn encode<M: Serialize>(message: &M) -> RaftBytes {
-    RaftBytes(codec::encode(message).into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tests::{name, two_voters};
-    use crate::types::{Entry, LogCommand, LogId};
-    use beam_wire::ids::Origin;
-    use openraft::EntryPayload;
-
-    fn hex(message: &impl Serialize) -> String {
-        codec::encode(message).iter().map(|b| format!("{b:02x}")).collect()
-    }
-
-    /// Log nodes of different releases exchange these bytes.
-    #[test]
-    fn raft_messages_keep_their_bytes() {
-        let vote = Vote::new_committed(3, 7);
-        let id = |index| LogId::new(openraft::vote::RaftLeaderId::new(3, 7), index);
-        let origin = Origin { node: name("a"), boot: 5, sequence: 6 };
-        let payloads = [
-            EntryPayload::Blank,
-            EntryPayload::Normal(LogCommand::Data { origin, body: "xyz".into() }),
-            EntryPayload::Normal(LogCommand::Discard { before: 300 }),
-            EntryPayload::Membership(two_voters()),
-        ];
-        let entries: Vec<Entry> = (5..).zip(payloads).map(|(i, payload)| Entry { log_id: id(i), payload }).collect();
-        let append: AppendEntriesRequest<LogTypes> =
-            AppendEntriesRequest { vote, prev_log_id: Some(id(4)), entries, leader_commit: None };
-        let answer: StreamAppendResult<LogTypes> = Ok(Some(id(8)));
-        let ask: VoteRequest<LogTypes> = VoteRequest { vote, last_log_id: Some(id(8)), leadership_transfer: false };
-        let sent = [hex(&append), hex(&answer), hex(&VoteBody::PreVote(ask)), hex(&HeartbeatBody::Keepalives { vote })];
-        let golden = [
-            "0307010103070404030705000307060100016105060378797a0307070101ac02030708020102010202010161027661020162027661\
-             00",
-            "0001030708",
-            "010307010103070800",
-            "01030701",
-        ];
-        assert_eq!(sent, golden);
     }
 }

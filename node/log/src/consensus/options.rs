@@ -127,8 +127,8 @@ impl LogOptions {
             replication_lag_threshold: u64::MAX,
             // The store limits requests by bytes before this does.
             max_payload_entries: 1024,
-            api_batch_capacity: 4096,
-            api_batch_linger_ms: 0,
+            api_batch_capacity: Some(4096),
+            api_batch_linger_ms: Some(0),
             ..Config::default()
         };
         if is_planted(Bug::LeaderRestored) {
@@ -155,11 +155,10 @@ mod tests {
         assert_eq!(config.enable_leader_restore, Some(false));
         assert_eq!(config.enable_pre_vote, Some(true));
         assert_eq!(config.snapshot_policy, SnapshotPolicy::Never);
-        // An idle leader's newest answer is as old as a heartbeat, an openraft tick, and a round trip.
+        // An idle leader's newest answer is as old as a heartbeat and a round trip.
         let longest_round_trip = Duration::from_millis(130);
-        let tick = timers.heartbeat * 13 / 64;
         assert!(timers.heartbeat > longest_round_trip);
-        assert!(timers.election_max > timers.heartbeat + tick + longest_round_trip);
+        assert!(timers.election_max > timers.heartbeat + longest_round_trip);
     }
 
     #[test]

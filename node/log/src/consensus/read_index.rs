@@ -4,6 +4,7 @@
 //! majority which still follows it. The reader asks all of them at once, so it waits for one round trip only. docs/internals/log.md has the
 //! argument.
 
+use super::messages::form;
 use super::group::Group;
 use super::leadership::Leadership;
 use super::quorum::is_majority;
@@ -16,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     /// Its newest vote. It has voted for no later leader.
+    #[serde(with = "form")]
     pub vote: Vote,
     /// If it leads under this vote.
     pub leads: Option<Leads>,
@@ -25,6 +27,7 @@ pub struct Position {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leads {
     /// The last entry of its log, which it has proposed itself. It may not be chosen yet, and yet others may have acknowledged it.
+    #[serde(with = "form")]
     pub last: LogId,
     /// The voters. While they change, there are two sets.
     pub voters: Vec<BTreeSet<u64>>,

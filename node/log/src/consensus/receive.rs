@@ -8,7 +8,8 @@ use super::leader_placement::abstains;
 use super::leadership::Leadership;
 use super::lease::Promises;
 use super::link_probe::{self, Examination};
-use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody, encode};
+use super::messages::{Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode};
+use super::network::Network;
 use super::read_index::position;
 use super::succession::Succession;
 use super::transfer::Transfers;
@@ -24,7 +25,7 @@ use beam_wire::quic::{Handle, ItemReader, PeerInfo};
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult, TransferLeaderRequest};
+use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest};
 use openraft::storage::Snapshot;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -75,10 +76,12 @@ impl Receive {
             return Err(CallError::elsewhere(Code::NotLeader, format!("no other leader was promised for {left:?}")));
         }
         let answer = match request {
-            VoteBody::Vote(request) | VoteBody::Succession(request) => self.group.raft.vote(request).await,
-            VoteBody::PreVote(request) => self.group.raft.pre_vote(request).await,
+            VoteBody::Vote(candidacy) | VoteBody::Succession(candidacy) => {
+                self.group.raft.vote(candidacy.request(self.store.vote())).await
+            }
+            VoteBody::PreVote(candidacy) => self.group.raft.pre_vote(candidacy.request(None)).await,
         };
-        call.reply(&encode(&answer.map_err(stopped)?)).await
+        call.reply(&answer.map_err(stopped)?.encode()).await
     }
 
     pub async fn snapshot(&self, mut call: Handle<RaftSnapshot>) -> Result<(), CallError> {
@@ -92,7 +95,7 @@ impl Receive {
         let answer = answer.map_err(stopped)?;
         // openraft answers at once if the entries are committed here, even if only in memory. The leader takes them for flushed.
         self.wait_until_flushed(last).await?;
-        call.reply(&encode(&answer)).await
+        call.reply(&answer.encode()).await
     }
 
     /// Waits until the log is on disk up to an index, or up to its end if it is shorter. Fails if the disk hangs or is full.
@@ -111,16 +114,17 @@ impl Receive {
 
     pub async fn transfer(&self, mut call: Handle<RaftTransfer>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
-        let request: TransferLeaderRequest<LogTypes> = codec::decode(&call.request.body.0)?;
+        let request = TransferLeaderRequest::<LogTypes>::decode(&call.request.body)?;
         self.transfers.begin(*request.to_node_id());
         self.network.set_succeeds(false);
         let answer = self.group.clock.scope(self.group.raft.handle_transfer_leader(request)).await;
-        call.reply(&encode(&answer.map_err(stopped)?)).await
+        call.reply(&answer.map_err(stopped)?.encode()).await
     }
 
     /// Replication: requests in, answers out, in the same order.
     pub async fn replicate(&self, call: Handle<RaftPipe>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
+        let reads_hints = call.request.body.0.starts_with(READS_HINTS);
         let (items, mut replies) = call.split();
         let failed = Arc::new(Mutex::new(None));
         let (store, leadership) = (self.store.clone(), self.leadership.clone());
@@ -131,8 +135,11 @@ impl Receive {
         });
         let mut answers = pin!(self.group.raft.stream_append(requests));
         while let Some(answer) = answers.next().await {
-            let answer: StreamAppendResult<LogTypes> = answer.map_err(stopped)?;
-            replies.reply(&encode(&answer)).await?;
+            let mut answer = answer.map_err(stopped)?;
+            if let Err(AppendError::Conflict { hint, .. }) = &mut answer {
+                hint.take_if(|_| !reads_hints);
+            }
+            replies.reply(&answer.encode()).await?;
         }
         let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
         failed.map_or(Ok(()), Err)
@@ -147,10 +154,11 @@ impl Receive {
                 if self.store.hangs() {
                     return Err(CallError::elsewhere(Code::Storage, "the disk of this log node hangs"));
                 }
+                let span = Span::of(&request);
                 let answer = self.group.raft.append_entries(request).await.map_err(stopped)?;
-                call.reply(&encode(&answer)).await
+                call.reply(&encode(&HeartbeatAnswer::of(answer, span))).await
             }
-            HeartbeatBody::Keepalives { vote } => self.keepalives(vote, call).await,
+            HeartbeatBody::Keepalives(vote) => self.keepalives(vote, call).await,
             HeartbeatBody::Flushed => {
                 let node = call.request.envelope.from_raft_id;
                 while let Some(report) = call.item().await? {
@@ -163,10 +171,10 @@ impl Receive {
                 Some(position) => call.reply(&encode(&position)).await,
                 None => Err(CallError::elsewhere(Code::Unavailable, "this log node has never voted")),
             },
-            HeartbeatBody::Lease { .. } => {
+            HeartbeatBody::Lease(_) => {
                 Err(CallError::elsewhere(Code::Unavailable, "a leader of an earlier version gets no read lease"))
             }
-            HeartbeatBody::Promise { vote } => {
+            HeartbeatBody::Promise(vote) => {
                 if !self.group.options.read_lease {
                     return Err(CallError::elsewhere(Code::Unavailable, "this log node has no read leases"));
                 }
@@ -174,7 +182,7 @@ impl Receive {
                 let answer = self.group.raft.append_entries(keepalive(vote)).await.map_err(stopped)?;
                 self.leadership.heard_leader(&vote);
                 let promise = match answer {
-                    AppendEntriesResponse::HigherVote(_) => None,
+                    Err(AppendError::HigherVote(_)) => None,
                     _ => self.promises.give(vote),
                 };
                 let left = || CallError::elsewhere(Code::NotLeader, format!("{vote} was replaced"));
@@ -225,7 +233,7 @@ impl Receive {
         loop {
             tokio::select! { biased;
                 Some(answer) = unprocessed.next() => match answer {
-                    Ok(AppendEntriesResponse::HigherVote(higher)) => {
+                    Ok(Err(AppendError::HigherVote(higher))) => {
                         return Err(CallError::never(Code::NotLeader, format!("{vote} was replaced by {higher}")));
                     }
                     Ok(_) => {}
@@ -268,9 +276,8 @@ impl Requests {
             Ok(item) => item?,
             Err(e) => return self.fail(e),
         };
-        match codec::decode(&item.0) {
+        match AppendEntriesRequest::<LogTypes>::decode(&item) {
             Ok(request) => {
-                let request: AppendEntriesRequest<LogTypes> = request;
                 self.leadership.heard_leader(&request.vote);
                 // openraft would wait itself, and then neither vote nor truncate.
                 let data_bytes = request.entries.iter().filter(|entry| is_data(entry)).map(entry_bytes).sum();

@@ -14,7 +14,8 @@ use super::group::Group;
 use super::leader_placement::abstains;
 use super::leadership::{Hearing, Leadership};
 use super::lease::Promises;
-use super::network::{HeartbeatBody, Network, encode};
+use super::messages::{HeartbeatBody, encode, form};
+use super::network::Network;
 use super::quorum::is_majority;
 use super::transfer::Transfers;
 use crate::recovery::superseded::Superseded;
@@ -40,8 +41,10 @@ const LEASES: u32 = 4;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Missed {
     /// The vote of that leader.
+    #[serde(with = "form")]
     pub vote: Vote,
     /// The last entry of the voter's log.
+    #[serde(with = "form")]
     pub last: Option<LogId>,
     /// Whether the voter may lead.
     pub may_lead: bool,

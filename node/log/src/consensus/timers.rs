@@ -6,8 +6,8 @@
 //! - *heartbeat*: openraft sends each member one heartbeat at a time, and an answer that takes longer than this
 //!   interval is lost. So it is the longest round trip plus an eighth, for jitter.
 //! - *lease* (`election_max`): for this long, a member that heard the leader refuses its vote to others, and a leader
-//!   that a majority answered accepts proposals. When it is idle, its newest answer is as old as a heartbeat, an
-//!   openraft tick (13/64 of a heartbeat) and a round trip. So the lease is their sum, plus [`JITTER`].
+//!   that a majority answered accepts proposals. When it is idle, its newest answer is as old as a heartbeat, its
+//!   [delay](tick) and a round trip. So the lease is their sum, plus [`JITTER`].
 //! - *election_min*: openraft waits between this and the lease before it starts an election by itself, and waits this
 //!   long for a vote. It is 5/7 of the lease: longer than a heartbeat and than any round trip.
 //! - *keepalive*: the interval of the leader's one-way messages, which need no round trip. After four and a half of them, voters tell
@@ -195,7 +195,7 @@ impl Timers {
     }
 }
 
-/// How often openraft checks its timers.
+/// How late a heartbeat may be. Nodes of release 0.2.0 check their timers only at this interval.
 fn tick(heartbeat: Duration) -> Duration {
     heartbeat * 13 / 64
 }

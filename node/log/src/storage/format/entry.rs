@@ -156,7 +156,7 @@ pub(crate) mod tests {
         bytes.to_vec()
     }
 
-    fn entry(payload: EntryPayload<LogCommand, u64, LogNode>) -> Entry {
+    fn entry(payload: EntryPayload<LogCommand, Membership>) -> Entry {
         Entry { log_id: LogId::new(LeaderId { term: 2, node_id: 300 }, 5), payload }
     }
 

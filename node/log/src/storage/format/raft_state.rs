@@ -9,7 +9,7 @@
 
 use crate::types::{LogId, LogNode, Membership, StoredMembership, Vote};
 use beam_wire::codec::DecodeError;
-use openraft::errors::MembershipError;
+use openraft::errors::NodeNotFound;
 use openraft::vote::leader_id_adv::LeaderId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,7 +70,7 @@ impl TryFrom<StoredConfig> for Membership {
     type Error = DecodeError;
 
     fn try_from(config: StoredConfig) -> Result<Self, DecodeError> {
-        let malformed = |e: MembershipError<u64>| DecodeError::Malformed { what: "Membership", why: e.to_string() };
+        let malformed = |e: NodeNotFound<u64>| DecodeError::Malformed { what: "Membership", why: e.to_string() };
         Membership::new(config.configs, config.nodes).map_err(malformed)
     }
 }
