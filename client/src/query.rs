@@ -1,5 +1,6 @@
 //! Queries, and the status of the cluster.
 
+use beam_wire::message::repairs::{ApiRepairs, Repairs};
 use crate::answer::{Answer, QueryResult};
 use crate::client::Client;
 use crate::error::ClientError;
@@ -172,6 +173,18 @@ impl Client {
         match self.ask_any(&ApiVitals).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
             reply => Ok(reply?.nodes),
+        }
+    }
+
+    /// What the cluster has done by itself. It is empty if the nodes are of a release without that record.
+    ///
+    /// # Errors
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    #[doc(hidden)]
+    pub async fn repairs(&self) -> Result<Repairs, ClientError> {
+        match self.ask_any(&ApiRepairs).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Repairs::default()),
+            reply => reply,
         }
     }
 

@@ -154,20 +154,15 @@ impl NodeOptions {
 }
 
 fn reset_key(env: &Env, path: &Path) -> Result<[u8; 64]> {
-    match private::read(path).with_context(|| format!("can't read {}", path.display()))? {
-        Some(bytes) => bytes.try_into().map_err(|bytes: Vec<u8>| {
-            anyhow::anyhow!(
-                "{} has {} bytes instead of 64: delete it, and start the node again",
-                path.display(),
-                bytes.len()
-            )
-        }),
-        None => {
-            let key: [u8; 64] = env.random();
-            private::write(path, &key).with_context(|| format!("can't write {}", path.display()))?;
-            Ok(key)
-        }
+    let found = private::read(path).with_context(|| format!("can't read {}", path.display()))?;
+    match found.map(<[u8; 64]>::try_from) {
+        Some(Ok(key)) => return Ok(key),
+        Some(Err(bytes)) => tracing::warn!("{} has {} bytes instead of 64, and is replaced", path.display(), bytes.len()),
+        None => {}
     }
+    let key: [u8; 64] = env.random();
+    private::write(path, &key).with_context(|| format!("can't write {}", path.display()))?;
+    Ok(key)
 }
 
 /// Why a node stops.

@@ -117,6 +117,12 @@ listed! {
         LogStaysClosed,
         /// Api nodes accept inserts until the disks of the views are full.
         InsertsFillViews,
+        /// A damaged log node gives up its log although no majority of the others confirms a leader.
+        RebuildWithoutMajority,
+        /// The leader replaces a dead voter by a spare of another datacenter.
+        SpareFromAnywhere,
+        /// A replaced view node gives up its data although its spare does not serve.
+        ReplacedViewLeavesEarly,
     }
 }
 
@@ -133,6 +139,12 @@ listed! {
         OlderDiskNoticed,
         /// A voter that had lost its log is a member again.
         VoterRejoined,
+        /// A log node has set its damaged files aside.
+        DamagedLogRebuilt,
+        /// A spare has taken the vote of a dead voter.
+        VoterReplacedBySpare,
+        /// A replaced view node has returned, and has become a spare.
+        ReplacedViewFreed,
         /// A linearizable read was answered from a lease.
         ReadFromLease,
         /// A linearizable read was confirmed by the leader, because the voters did not agree.

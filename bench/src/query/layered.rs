@@ -2,6 +2,7 @@
 //!
 //! No setting keeps a small view from merging. So both nodes run in this process, and one has a lower limit on merges.
 
+use beam_node::local::LocalOptions;
 use super::strained::time_all;
 use super::{Query, ask_all, geometric_mean};
 use crate::dataset::Dataset;
@@ -48,7 +49,7 @@ pub fn compare(dataset: &Dataset, queries: &[Query], figures: &mut Figures) -> R
 async fn start(dataset: &Dataset, directory: &Path, sizes: Sizes) -> Result<(Local, Way, Vec<u64>)> {
     let topology = TopologyBuilder::new(&["a"]).node("all", "a", &Role::ALL).build_on_loopback()?;
     let wan = Wan::new(Lab::None, &topology)?;
-    let local = Local::start_with_sizes(topology.clone(), directory, topology.dns.servers[0], wan, sizes).await?;
+    let local = Local::start_with(topology.clone(), directory, topology.dns.servers[0], wan, LocalOptions { sizes, ..LocalOptions::default() }).await?;
     let client = local.connect(&topology.datacenters[0], &topology.datacenters).await?;
     load_file(&client, &dataset.file()).await?;
 

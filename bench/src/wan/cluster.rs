@@ -145,6 +145,7 @@ impl Cluster {
             checks: None,
             log: &[],
             vitals: &[],
+            repairs: &Default::default(),
             expiring: &[],
             configs: &[],
             quarantined: &[],

@@ -1,5 +1,6 @@
 //! Reads requests, calls what answers them, and writes the replies.
 
+use beam_wire::message::repairs::ApiRepairs;
 use crate::ApiRole;
 use crate::database::{Database, Wanted};
 use crate::open::Transactions;
@@ -117,6 +118,10 @@ impl ApiRole {
                 Kind::ApiHealth => {
                     let mut call = call.open::<ApiHealth>()?;
                     call.reply(&Box::pin(api.status.health()).await).await
+                }
+                Kind::ApiRepairs => {
+                    let mut call = call.open::<ApiRepairs>()?;
+                    call.reply(&Box::pin(api.status.repairs()).await).await
                 }
                 Kind::ApiVitals => {
                     let mut call = call.open::<ApiVitals>()?;

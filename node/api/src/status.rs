@@ -4,6 +4,8 @@
 mod health;
 mod metrics;
 
+use beam_wire::Timestamp;
+use beam_wire::message::repairs::Repairs;
 use crate::admit::{Admission, Limit};
 use crate::version::Versions;
 use beam_fanout::Fanout;
@@ -48,6 +50,12 @@ pub(crate) struct Status {
 }
 
 impl Status {
+    pub(crate) async fn repairs(&self) -> Repairs {
+        let mut repairs = self.log.repairs().await;
+        repairs.switch.paused_until.take_if(|until| *until <= Timestamp::from_unix(self.env.unix_time()));
+        repairs
+    }
+
     /// Asks every log node and every view that DNS names for its state. What a view reported last counts only if it responds or
     /// reports again.
     pub(super) async fn status(&self) -> ApiStatusReply {

@@ -12,6 +12,7 @@
 //! | [`partitions`] | How are ranges written as partitions? |
 //! | [`verify`] | Do all replicas hold the same data? |
 //! | [`erase`] | How does deleted data leave all disks now? |
+//! | [`repairs`] | What has the cluster done by itself? |
 //! | [`upgrade`] | May a new command format come into force? |
 //! | [`expiry`] | Which certificates were not renewed? |
 //! | [`telemetry`] | How do metrics and traces say all that? |
@@ -23,6 +24,7 @@ pub mod erase;
 pub mod expiry;
 pub mod health;
 pub mod partitions;
+pub mod repairs;
 pub mod repartition;
 pub mod telemetry;
 pub mod truncation;

@@ -1,5 +1,6 @@
 //! The state of the whole cluster, for Prometheus and the cluster page.
 
+use beam_wire::message::repairs::Repairs;
 use crate::access::Caller;
 use crate::http::body::Response;
 use crate::http::encoding::Coding;
@@ -51,6 +52,7 @@ pub struct Monitor {
     status: Latest<Status>,
     configs: Latest<Vec<ConfigReport>>,
     vitals: Latest<Vec<Vitals>>,
+    repairs: Latest<Repairs>,
     has_only_default: Latest<bool>,
     /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
@@ -96,6 +98,7 @@ impl Monitor {
             metrics,
             configs: Latest::default(),
             vitals: Latest::default(),
+            repairs: Latest::default(),
             has_only_default: Latest::default(),
             responses: Mutex::default(),
             errors: Arc::default(),
@@ -224,8 +227,9 @@ impl Monitor {
             Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
         };
         let configs = self.configs.get(self.client.env(), async { Ok(self.client.config_reports().await?) });
-        let (status, metrics, configs, vitals) =
-            futures::join!(self.status.get(self.client.env(), asking), self.metrics(), configs, self.vitals());
+        let repairs = self.repairs.get(self.client.env(), async { Ok(self.client.repairs().await?) });
+        let (status, metrics, configs, vitals, repairs) =
+            futures::join!(self.status.get(self.client.env(), asking), self.metrics(), configs, self.vitals(), repairs);
         let (status, (node, load), checks, quarantined, past, backups) = &*status?;
         // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
         let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
@@ -248,6 +252,7 @@ impl Monitor {
             expiring: &expiring,
             configs: &configs?,
             vitals: &vitals?,
+            repairs: &repairs?,
             quarantined: &quarantined,
             topology: &self.current_topology(),
         };

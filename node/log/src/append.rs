@@ -14,6 +14,7 @@ mod propose;
 pub(crate) mod queue;
 mod stragglers;
 
+use crate::consensus::demand::Requests;
 use super::backups::KnownBackups;
 use super::error::{LogCallError, stopped};
 use super::readiness::Readiness;
@@ -60,6 +61,7 @@ pub(super) struct Appends {
     pub full_disks: Arc<FullDisks>,
     pub queue: Arc<Queue>,
     pub clocks: Arc<Clocks>,
+    pub requests: Arc<Requests>,
 }
 
 /// Serves one stream of appends.
@@ -113,6 +115,7 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
                         if !forwarded {
                             (group.options.admission.0)(&call.peer.identity, &proposal.body)?;
                             appends.clocks.check(&group.env, &proposal.body)?;
+                            appends.requests.count();
                         }
                         let new = queue.push(&group.options.node, appends.class, proposal, forwarded, deadline)?;
                         pending_bytes += new.bytes;

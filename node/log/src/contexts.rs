@@ -1,5 +1,9 @@
 //! The parts of a running log node, and which of them each task and call gets.
 
+use super::repairs::KnownRepairs;
+use crate::consensus::demand::{Demands, Requests};
+use crate::membership::spares::Spares;
+use beam_remote::log::RemoteLog;
 use super::append::Appends;
 use super::append::backlog::Backlog;
 use super::append::queue::Queue;
@@ -43,6 +47,11 @@ pub(super) struct Log {
     pub network: Network,
     pub readiness: Readiness,
     pub backups: Arc<KnownBackups>,
+    pub repairs: Arc<KnownRepairs>,
+    /// All log nodes, including this one, as other roles call them.
+    pub remote: RemoteLog,
+    pub requests: Arc<Requests>,
+    pub demands: Arc<Demands>,
     pub identity: Arc<Identity>,
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
@@ -104,7 +113,13 @@ impl Log {
             transfers: self.transfers.clone(),
             full_disks: self.full_disks.clone(),
             superseded: self.readiness.superseded.clone(),
+            demands: self.demands.clone(),
+            remote: self.remote.clone(),
         }
+    }
+
+    pub fn spares(&self) -> Spares {
+        Spares { changes: self.changes(), leadership: self.leadership.clone(), remote: self.remote.clone() }
     }
 
     pub fn truncation(&self) -> Truncation {
@@ -133,6 +148,7 @@ impl Log {
             leadership: self.leadership.clone(),
             disk: self.disk.clone(),
             restart: self.restart.clone(),
+            remote: self.remote.clone(),
         }
     }
 
@@ -147,6 +163,7 @@ impl Log {
             succession: self.succession.clone(),
             promises: self.promises.clone(),
             identity: self.identity.clone(),
+            requests: self.requests.clone(),
         }
     }
 
@@ -216,6 +233,7 @@ impl Log {
             full_disks: self.full_disks.clone(),
             queue: self.queue.clone(),
             clocks: self.clocks.clone(),
+            requests: self.requests.clone(),
         }
     }
 }

@@ -24,7 +24,8 @@
 //! Members are changed while the log runs ([`change`](membership::change) acts, [`members`](membership::members) plans), the
 //! leader stays where it should be ([`leader_placement`](consensus::leader_placement)), timers are derived from measured round
 //! trips ([`timers`](consensus::timers)), and old entries are removed on all nodes together ([`truncate`]). When a disk has
-//! lost data, its log is archived ([`rebuild`](recovery::rebuild)) and its node rejoins ([`rejoin`](membership::rejoin)).
+//! lost data or is [damaged](recovery::damage), its log is archived ([`rebuild`](recovery::rebuild)) and its node rejoins
+//! ([`rejoin`](membership::rejoin)). A dead voter is replaced by a learner of its datacenter ([`spares`](membership::spares)).
 //!
 //! A log that has lost its majority continues in a new epoch: [`plan`](recovery::plan) chooses the node whose log is
 //! kept, [`recover`](recovery::recover) accepts the orders, [`pending_order`](recovery::pending_order) keeps them over
@@ -50,6 +51,7 @@ mod place;
 mod read;
 mod readiness;
 pub mod recovery;
+mod repairs;
 mod runtime;
 mod serve;
 mod start;
@@ -156,9 +158,9 @@ impl LogRole {
     }
 
     /// Waits until an error of its disk has taken the role out of service, and its tasks have ended. Returns its answer to all calls.
-    /// Once the role is dropped, a new one may open the log. It never returns for damaged files, which that would not cure.
+    /// Once the role is dropped, a new one may open the log. Damaged files must be [rebuilt](recovery::damage) first.
     pub async fn failed(&self) -> CallError {
-        let refusal = self.log.outage.passing_failure().await;
+        let refusal = self.log.outage.until_failed().await;
         self.log.group.env.tasks().join().await;
         refusal
     }

@@ -1,7 +1,7 @@
 //! A log role that its disk has taken out of service. The process goes on, with the node's other roles.
 //!
 //! - A disk that **fails**, or is found damaged, ends all tasks of the role: what it has kept is unknown until the log is
-//!   opened again. The node does that by itself, unless the files are damaged.
+//!   opened again. The node does that by itself, and [rebuilds](crate::recovery::damage) damaged files first.
 //! - A disk that **hangs** stops openraft as soon as that has to save a vote. The role returns when the write ends
 //!   ([`hung_disk`](super::consensus::hung_disk)).
 //!
@@ -46,13 +46,11 @@ impl Outage {
         }
     }
 
-    /// Waits until the disk has failed in a way that may pass.
-    pub async fn passing_failure(&self) -> CallError {
+    /// Waits until the disk has failed, or is found damaged.
+    pub async fn until_failed(&self) -> CallError {
         let mut causes = self.cause.subscribe();
         loop {
-            if let Some(Cause::Failed(error)) = &*causes.borrow_and_update()
-                && !error.message.contains(DAMAGED_LOG)
-            {
+            if let Some(Cause::Failed(error)) = &*causes.borrow_and_update() {
                 return error.clone();
             }
             causes.changed().await.expect("the sender is in `self`");

@@ -1,5 +1,6 @@
 //! Dispatches each call to the module that answers it.
 
+use beam_wire::message::repairs::LogRepairs;
 use super::contexts::Log;
 use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
@@ -38,6 +39,9 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
         }
         Kind::LogTail => {
             let mut call: Handle<message::LogTail> = call.open()?;
+            if call.request.linearizable && !call.request.forwarded {
+                log.requests.count();
+            }
             let version = Box::pin(log.tail().get(&call.request, call.deadline)).await?;
             call.reply(&version).await
         }
@@ -68,6 +72,11 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let mut call: Handle<LogBackupUpdate> = call.open()?;
             let before = Box::pin(log.backups.update(&log.places(), call.request.clone())).await?;
             call.reply(&before).await
+        }
+        Kind::LogRepairs => {
+            let mut call: Handle<LogRepairs> = call.open()?;
+            let known = Box::pin(log.repairs.answer(&call.peer.identity, call.request.news.clone())).await?;
+            call.reply(&known).await
         }
         Kind::LogStatus => {
             let mut call: Handle<message::LogStatus> = call.open()?;

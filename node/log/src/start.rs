@@ -1,5 +1,8 @@
 //! The start of a log node: it opens the store, starts openraft, and starts the tasks around it, each with what it needs.
 
+use super::repairs::KnownRepairs;
+use crate::consensus::demand;
+use beam_remote::log::RemoteLog;
 use super::append::{self, backlog::Backlog, queue::Queue};
 use super::backups::{KnownBackups, fence};
 use super::contexts::Log;
@@ -78,8 +81,8 @@ impl LogError {
     /// Damaged files count only with `despite_damage`.
     pub fn outage(&self, despite_damage: bool) -> Option<CallError> {
         let Self::Store(error) = self else { return None };
-        let is_damaged = matches!(error, StoreError::Corrupt { .. });
-        (error.is_disk_failure() || is_damaged && despite_damage).then(|| out_of_service(self))
+        let is_outage = if error.is_damage() { despite_damage } else { error.is_disk_failure() };
+        is_outage.then(|| out_of_service(self))
     }
 }
 
@@ -106,6 +109,7 @@ pub(super) async fn start(
     let machine = Machine::new(store.clone(), bootstrap.on_apply());
     let truncated = machine.truncated();
     let (cluster, node) = (options.cluster.clone(), options.node.clone());
+    let remote = RemoteLog::new(&env, peers.clone(), directory.clone(), options.datacenter.clone());
     let network = Network::new(env.clone(), cluster, node, peers, directory, store.clone(), identity.watch());
     network.witness().load(disk.clone()).await;
     let round_trips = match options.timer_settings.is_complete() {
@@ -154,6 +158,10 @@ pub(super) async fn start(
     };
     let log = Log {
         backups: Arc::new(KnownBackups::open(&env, disk.clone()).await),
+        repairs: Arc::new(KnownRepairs::open(&env, disk.clone()).await),
+        remote,
+        requests: Arc::default(),
+        demands: Arc::default(),
         network,
         readiness: Readiness { store: store.clone(), bootstrap, removed, superseded },
         identity,
@@ -226,6 +234,7 @@ fn start_tasks(
     tasks.serve("log.clocks", read_clocks(group(), network(), log.clocks.clone())).detach();
     tasks.serve("log.backups", log.backups.clone().save_settled_progress()).detach();
     tasks.serve("log.fence", fence::spread(log.backups.clone(), group(), network(), log.readiness.clone())).detach();
+    tasks.serve("log.repairs", log.repairs.clone().follow_others(log.remote.clone())).detach();
     tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
     tasks
         .serve("log.identity", identity::find(log.identity.clone(), group(), network(), log.readiness.clone()))
@@ -245,6 +254,8 @@ fn start_tasks(
         tasks.serve("log.step_down", step_down::run(group(), leadership())),
         tasks.serve("log.stalls", log.stalls().run()),
         tasks.serve("log.leader_placement", log.leader_placement().run()),
+        tasks.serve("log.demand", demand::run(group(), network(), log.requests.clone(), log.demands.clone())),
+        tasks.serve("log.spares", log.spares().run()),
         tasks.serve("log.finish_change", change::finish(log.changes())),
     ]);
 }

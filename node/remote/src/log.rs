@@ -12,11 +12,13 @@ mod contact;
 mod nodes;
 pub mod pipeline;
 mod read;
+mod repairs;
 mod round;
 mod trail;
 
 pub use append::{APPEND_TIMED_OUT, Appender};
 pub use read::Reader;
+pub use repairs::Exchanged;
 
 use beam_wire::command::Stamp;
 use beam_wire::env::Env;

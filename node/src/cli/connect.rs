@@ -1,5 +1,6 @@
 //! How commands connect to a cluster: topology, certificate, and the client SDK.
 
+use beam_wire::topology::Additions;
 use super::logging::note;
 use super::signals::StopSignals;
 use crate::local::{DATA, lock};
@@ -119,6 +120,8 @@ impl Connection {
     /// The topology as its file has it from now on: some commands run for months.
     fn follow(&self, env: &Env, topology: &Topology) -> LiveTopology {
         let topology = LiveTopology::new(topology.clone());
+        // If the file has just become invalid, its follower reports that.
+        topology.set_additions(Additions::load(&self.topology).unwrap_or_default());
         let file = TopologyFile { path: self.topology.clone(), topology: topology.clone(), own: Vec::new() };
         env.tasks().serve("topology.follow", file.follow(env.clone(), futures::stream::empty())).detach();
         topology

@@ -1,5 +1,7 @@
 //! `beam dev`: every node of topology.toml as tasks of one process, until Ctrl-C.
 
+use crate::local::LocalOptions;
+use beam_wire::topology::Additions;
 use super::connect::topology_at;
 use super::local::{LocalGateway, serve, suggest_commands};
 use super::logging::note;
@@ -36,7 +38,8 @@ pub fn run(args: Args) -> Result<()> {
         let dns = topology.dns.servers.first().copied();
         let wan = Wan::new(args.wan, &topology)?;
         let signals = StopSignals::listen()?;
-        let started = Local::start(topology, &args.data, dns, wan).await;
+        let options = LocalOptions { additions: Additions::load(&args.topology)?, ..LocalOptions::default() };
+        let started = Local::start_with(topology, &args.data, dns, wan, options).await;
         let mut cluster = started.map_err(|error| {
             let file = args.topology.display();
             with_port_hint(error, format_args!("Does `beam dev` run already? All commands use that cluster. A second one needs other ports in {file}"))

@@ -10,7 +10,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Query and change data", &["query", "update", "shell", "load", "patch", "export", "history", "changes", "revert"]),
     ("Keep several databases", &["database"]),
     ("Settings and rules of the data", &["config", "index", "validate", "inference"]),
-    ("Watch and maintain", &["status", "cancel", "allow", "verify", "erase"]),
+    ("Watch and maintain", &["status", "repairs", "cancel", "allow", "verify", "erase"]),
     ("Back up", &["backup", "verify-backup", "restore"]),
     ("Set up and change a cluster", &["topology", "cert", "token", "views", "log"]),
 ];

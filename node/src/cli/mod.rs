@@ -46,6 +46,7 @@ mod plural;
 mod queries;
 mod query;
 mod remote;
+mod repairs;
 mod report;
 mod restoring;
 mod revert;
@@ -143,6 +144,8 @@ enum Command {
     Inference(inference::Args),
     /// Show the health of the cluster, and how to fix what is wrong
     Status(status::Args),
+    /// List what the cluster has repaired by itself, and pause that
+    Repairs(repairs::Args),
     /// End a running query
     Cancel(queries::CancelArgs),
     /// Allow a query again that was quarantined because nodes ended under it
@@ -223,6 +226,7 @@ pub fn run() -> ExitCode {
         Command::Inference(args) => inference::run(args),
         Command::Status(args) => status::run(args),
         Command::Cancel(args) => queries::cancel(args),
+        Command::Repairs(args) => repairs::run(args),
         Command::Allow(args) => allow::run(args),
         Command::Backup(args) => continuous::run(*args),
         Command::VerifyBackup(args) => backup::verify_backup(args),

@@ -2,6 +2,7 @@
 
 mod monitoring;
 
+use beam_wire::topology::Additions;
 use super::audit::AuditArgs;
 use super::connect::{default_node_certs, resolver, topology_at};
 use super::from_backup::FromBackupArgs;
@@ -80,6 +81,7 @@ pub fn run(args: Args) -> Result<()> {
         let needs_restart = Arc::new(Watched::default());
         let _watchdog = service::watchdog(&process, needs_restart.clone());
         let live = LiveTopology::new(topology.clone());
+        live.set_additions(Additions::load(&args.topology)?);
         let file = TopologyFile { path: args.topology.clone(), topology: live.clone(), own: vec![args.name.clone()] };
         let _following = process.tasks().serve("topology.follow", file.follow(process.clone(), hangups()?));
         loop {

@@ -23,6 +23,9 @@ use std::time::Duration;
 /// How long log nodes may take to report details beyond what the api node knows of them.
 const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// So many of the newest automatic repairs are listed.
+const REPAIRS_SHOWN: usize = 3;
+
 #[derive(clap::Args)]
 #[command(after_help = "HEALTHY: any one datacenter may be lost now; or the topology has a single node, which works. \
                   DEGRADED: writes and queries work, but the next failure may stop \
@@ -53,7 +56,7 @@ pub fn run(args: Args) -> Result<()> {
     let (status, load, checks, quarantined, past, backups, topology, of_nodes, counts) =
         runtime()?.block_on(async {
             let (client, topology) = args.connection.open().await?;
-            let (status, load, checks, quarantined, past, backups, configs, vitals) = tokio::join!(
+            let (status, load, checks, quarantined, past, backups, configs, vitals, repairs) = tokio::join!(
                 client.status(),
                 load(&client),
                 checks(&client),
@@ -61,7 +64,8 @@ pub fn run(args: Args) -> Result<()> {
                 client.past(),
                 client.backup_details(),
                 client.config_reports(),
-                client.vitals()
+                client.vitals(),
+                client.repairs()
             );
             // The findings say why it is unknown.
             let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
@@ -76,11 +80,11 @@ pub fn run(args: Args) -> Result<()> {
                 past,
                 backups,
                 topology,
-                (direct, configs?, vitals?),
+                (direct, configs?, vitals?, repairs?),
                 counts,
             ))
         })?;
-    let (NodeReports { log, expiring, versions }, configs, vitals) = of_nodes;
+    let (NodeReports { log, expiring, versions }, configs, vitals, repairs) = of_nodes;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
     let reports = Reports {
         status: &status,
@@ -90,6 +94,7 @@ pub fn run(args: Args) -> Result<()> {
         expiring: &expiring,
         configs: &configs,
         vitals: &vitals,
+        repairs: &repairs,
         quarantined: &quarantined,
         past,
         backups: backups.as_deref().map_err(|error| error as _),
@@ -223,11 +228,12 @@ fn print(reports: &Reports<'_>, health: &Health, versions: &[NodeSoftware], coun
     }
     for Spare { node, holds, .. } in health.spares.iter().filter(|spare| !spare.holds.is_empty() && !spare.is_needed) {
         let holds = describe(holds);
-        println!(
-            "spare {node} holds partition {holds}, which no longer needs it: to free it, \
-             see docs/operate/datacenters.md#spares"
-        );
+        println!("spare {node} holds partition {holds}, which no longer needs it: see docs/operate/repairs.md#spares");
     }
+    for node in &health.replaced {
+        println!("{node} does not respond, and a spare has replaced it: it is a spare when it returns");
+    }
+    super::repairs::print_newest(&health.repairs, REPAIRS_SHOWN);
     let recent = status.recent.map_or("none yet".to_owned(), |version| version.to_string());
     println!(
         "api node {} in {}: newest version in all views of its datacenter: {recent}",

@@ -11,6 +11,7 @@ pub mod ports;
 pub mod template;
 pub mod wan;
 
+use beam_wire::topology::Additions;
 use crate::discovery::DnsServer;
 use crate::node::{Ending, FromBackup, Node, NodeOptions};
 use anyhow::{Context, Result};
@@ -66,6 +67,15 @@ pub struct Local {
     _certifying: Option<Task>,
 }
 
+/// What the nodes of a [`Local`] start with, beside their topology.
+#[derive(Default)]
+pub struct LocalOptions {
+    /// The sizes in all nodes.
+    pub sizes: Sizes,
+    /// The further settings of the topology.
+    pub additions: Additions,
+}
+
 impl Local {
     /// Starts a DNS server at `dns` (any free port for 0) unless that is `None`, then every node of the topology.
     /// `directory` keeps certificates and data between runs.
@@ -75,18 +85,19 @@ impl Local {
         dns: impl Into<Option<SocketAddr>>,
         wan: Wan,
     ) -> Result<Local> {
-        Local::start_with_sizes(topology, directory, dns, wan, Sizes::default()).await
+        Local::start_with(topology, directory, dns, wan, LocalOptions::default()).await
     }
 
-    /// As [`Local::start`], with other sizes in all nodes.
-    pub async fn start_with_sizes(
+    /// As [`Local::start`], with further options.
+    pub async fn start_with(
         topology: Topology,
         directory: &Path,
         dns: impl Into<Option<SocketAddr>>,
         wan: Wan,
-        sizes: Sizes,
+        LocalOptions { sizes, additions }: LocalOptions,
     ) -> Result<Local> {
         let mut local = Local { sizes, ..Local::new(topology, directory, wan) };
+        local.live.set_additions(additions);
         let env = Env::real(local.resolver.clone());
         if let Some(address) = dns.into() {
             let server = DnsServer::start(&env, &local.topology, address).await;
@@ -100,7 +111,7 @@ impl Local {
 
     /// Starts one node beside a gateway. The others of the topology, if there are any, run elsewhere.
     pub async fn start_one(
-        topology: Topology,
+        (topology, additions): (Topology, Additions),
         directory: &Path,
         node: Name,
         backup: Option<FromBackup>,
@@ -110,6 +121,7 @@ impl Local {
         let wan = Wan::new(Lab::None, &topology)?;
         let env = Env::real(resolver.clone());
         let local = Local::new(topology, directory, wan);
+        local.live.set_additions(additions);
         Local { own: vec![node], has_gateway: true, resolver, backup, audit, ..local }.run(&env).await
     }
 

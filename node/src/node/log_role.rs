@@ -1,8 +1,11 @@
-//! Runs the log role of a node, and opens the log again after its disk has failed.
+//! Runs the log role of a node, opens the log again after its disk has failed, and rebuilds it if it is damaged.
 //!
 //! Many such errors pass: a limit of open files, a volume that was detached for a moment, one failed sync. Opening the log reads what
 //! the disk has really kept, as a restart does, so nothing that was not synced is taken for durable.
 
+use beam_log::recovery::damage::{self, Service};
+use beam_log::recovery::rebuild::rebuild;
+use beam_remote::log::RemoteLog;
 use super::roles::Roles;
 use beam_disk::Disk;
 use beam_log::{LogError, LogOptions, LogRole};
@@ -28,6 +31,7 @@ pub(super) struct LogStart {
     pub peers: Peers,
     pub directory: Directory,
     pub disk: Arc<dyn Disk>,
+    pub log: RemoteLog,
     pub genesis: Bytes,
     pub roles: Arc<Roles>,
     pub restart: Arc<Watched<Option<String>>>,
@@ -67,7 +71,7 @@ impl LogStart {
                 Ok(role) => self.until_failed(role).await,
                 Err(refusal) => refusal,
             };
-            if refusal.message.contains(DAMAGED_LOG) || is_planted(Bug::LogStaysClosed) {
+            if is_planted(Bug::LogStaysClosed) {
                 return std::future::pending().await;
             }
             if self.env.now() >= began + STABLE_AFTER {
@@ -76,13 +80,43 @@ impl LogStart {
             self.env.sleep(pause.pause()).await;
 
             // Dropping the role closes its files.
-            self.roles.start(|running| (running.log, running.log_outage) = (None, Some(refusal)));
+            self.roles.start(|running| (running.log, running.log_outage) = (None, Some(refusal.clone())));
+            if refusal.message.contains(DAMAGED_LOG) {
+                self.rebuild(&refusal.message).await;
+            }
             role = self.open(true).await?;
             if role.is_ok() {
                 reached(Branch::LogReopened);
                 tracing::warn!("the log role is in service again");
                 self.roles.start(|running| running.log_reopenings += 1);
             }
+        }
+    }
+
+    /// Sets the damaged files aside, as soon as that is safe. If the disk fails meanwhile, the next start of the role reports that.
+    async fn rebuild(&self, damage: &str) {
+        let LogStart { env, log, options, .. } = self;
+        let mut reported = None;
+        while let Err(why) = damage::permit_rebuild(env, log, &options.node, Service::OutOfService, damage).await {
+            if reported.as_ref() != Some(&why) {
+                tracing::warn!("this node keeps its damaged log for now: {why}");
+                reported = Some(why);
+            }
+            env.sleep(damage::TRY_EVERY).await;
+        }
+
+        let disk = self.disk.clone();
+        let rebuilding = async {
+            let rebuilt = env.blocking(move || rebuild(&*disk, false)).await?;
+            self.disk.settled().await?;
+            anyhow::Ok(rebuilt)
+        };
+        match rebuilding.await {
+            Ok(rebuilt) => {
+                reached(Branch::DamagedLogRebuilt);
+                tracing::warn!("the damaged log is set aside, and this node copies the log: {}", rebuilt.archived.join(", "));
+            }
+            Err(error) => tracing::error!("cannot set the damaged log aside: {error}"),
         }
     }
 

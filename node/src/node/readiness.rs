@@ -6,6 +6,7 @@
 //!
 //! Nothing in a node waits for readiness. Log nodes form their first log, and views copy their data, while they are not ready.
 
+use beam_wire::topology::Node;
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::UNSAVED_MAX;
 use beam_remote::log::RemoteLog;
@@ -124,7 +125,9 @@ impl Monitor {
         }
 
         if let Some(log) = log {
-            check_log(&log.status().await.info, topology.is_in_read_region(&self.node), goal)?;
+            let has_spares = |own: &Node| self.topology.additions().log_spares_in(&topology, &own.datacenter) > 0;
+            let may_learn = topology.is_in_read_region(&self.node) || topology.node(&self.node).is_some_and(has_spares);
+            check_log(&log.status().await.info, may_learn, goal)?;
         }
         match view {
             Some(view) if view.vitals().saving_for(self.env.now()) >= UNSAVED_MAX => Err(NotReady::Unsaved),
@@ -160,13 +163,14 @@ pub(super) async fn watch_liveness(env: Env, roles: Arc<Roles>, needs_restart: A
     }
 }
 
-fn check_log(info: &LogInfoReply, is_in_read_region: bool, goal: Version) -> Result<(), NotReady> {
+fn check_log(info: &LogInfoReply, may_learn: bool, goal: Version) -> Result<(), NotReady> {
     // A node that has lost its disk is still listed by its name, under its former id.
     let member = info.members.iter().find(|member| member.raft_id == info.raft_id);
-    if is_in_read_region && member.is_none() {
+    if may_learn && member.is_none() {
         return Err(NotReady::NoMember);
     }
-    if !is_in_read_region && !member.is_some_and(|member| member.voter) {
+    let awaits_vote = !may_learn || info.members.iter().any(|member| member.voter && member.node == info.node);
+    if awaits_vote && !member.is_some_and(|member| member.voter) {
         return Err(NotReady::NoVoter);
     }
     if info.leader.is_none() {

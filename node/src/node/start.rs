@@ -2,7 +2,8 @@
 
 use super::log_role::LogStart;
 use super::roles::Roles;
-use super::{log_options, memory, spare};
+use super::spare::Spare;
+use super::{log_options, memory};
 use anyhow::{Result, ensure};
 use beam_api::{ApiOptions, ApiRole};
 use beam_control::repartition::Nodes;
@@ -80,13 +81,14 @@ impl Start {
             peers: self.peers.clone(),
             directory: self.directory.clone(),
             disk,
+            log: self.log.clone(),
             genesis: genesis(topology, format),
             roles: roles.clone(),
             restart: self.restart.clone(),
         };
-        // The repair of damaged files needs the node stopped, so it starts only if it is of use without them.
-        let is_of_use = node.roles.len() > 1 && topology.nodes_with(Role::Log).count() > 1;
-        Ok(start.start(is_of_use).await?)
+        // The only log node has no others to copy from.
+        let can_rebuild = topology.nodes_with(Role::Log).count() > 1;
+        Ok(start.start(can_rebuild).await?)
     }
 
     /// Starts the view role, if the node has it.
@@ -104,12 +106,14 @@ impl Start {
         let options = self.view_options();
         tracing::info!("the cache of this view may take {} MiB", options.store.cache_bytes >> 20);
         let role = ViewRole::start(&self.env, options, cluster).await?;
-        if role.is_free() {
-            let nodes = Nodes { env: self.env.clone(), peers: self.peers.clone(), directory: self.directory.clone() };
-            let waiting =
-                spare::take_over(role.clone(), self.node.name.clone(), self.live.clone(), nodes, self.log.clone());
-            self.env.tasks().serve("view.spare", waiting).detach();
-        }
+        let spare = Spare {
+            view: role.clone(),
+            name: self.node.name.clone(),
+            topology: self.live.clone(),
+            nodes: Nodes { env: self.env.clone(), peers: self.peers.clone(), directory: self.directory.clone() },
+            log: self.log.clone(),
+        };
+        self.env.tasks().serve("view.spare", spare.run()).detach();
         self.roles.start(|running| running.view = Some(role));
         Ok(())
     }

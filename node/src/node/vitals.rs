@@ -56,6 +56,7 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
         };
         samples.add(counters.clone());
 
+        let differing = of_views.as_ref().map(|views| views.differing.clone()).filter(|nodes| !nodes.is_empty());
         let unsaved = of_views.map(|views| views.saving_for(env.now())).filter(|unsaved| *unsaved >= UNSAVED_MAX);
         if let Some(unsaved) = unsaved.filter(|_| !was_unsaved) {
             tracing::warn!("the disk of the view hangs: it has saved nothing for {} s", unsaved.as_secs());
@@ -66,6 +67,7 @@ pub(super) async fn watch(env: Env, roles: Arc<Roles>, memory: Option<MemoryPlan
         vitals.counters = counters.clone();
         vitals.ailments = samples.ailments();
         vitals.ailments.extend(unsaved.map(Ailment::UnsavedView));
+        vitals.ailments.extend(differing.map(Ailment::ReplicasDiffer));
         vitals.ailments.extend(nearly_full(&space).chain(too_little_memory.clone()));
     }
 }

@@ -1,5 +1,6 @@
 //! A small cluster in this process: a log node that is also the api node, and one view of each partition.
 
+use beam_node::local::LocalOptions;
 use crate::PREFIX;
 use crate::canonical::Table;
 use anyhow::Result;
@@ -45,7 +46,7 @@ impl Cluster {
         let wan = Wan::new(Lab::None, &topology)?;
         let dns = topology.dns.servers[0];
         let datacenters = topology.datacenters.clone();
-        let local = Box::pin(Local::start_with_sizes(topology, directory.path(), dns, wan, sizes)).await?;
+        let local = Box::pin(Local::start_with(topology, directory.path(), dns, wan, LocalOptions { sizes, ..LocalOptions::default() })).await?;
         let client = local.connect(&datacenters[0], &datacenters).await?.within(Duration::from_secs(120));
         Ok(Cluster { client, local, _directory: directory })
     }

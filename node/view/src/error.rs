@@ -57,6 +57,9 @@ pub enum ViewError {
     /// Most replicas of a range agree, and this view's copy differs.
     #[error("the data that this view copied differs from its replicas: {0}")]
     CopyDiffers(Finding),
+    /// Most replicas of a range agree, and this view has come to differ.
+    #[error("its data differs from that of most replicas: {0}")]
+    Outvoted(Finding),
     /// A replica is damaged. This view may have copied from it, and differs from the remaining replicas.
     #[error("this view may have copied from a damaged replica: {0}")]
     CopyOfDamaged(Finding),
@@ -140,7 +143,7 @@ impl ViewError {
             ViewError::Open(OpenError::Storage { why, .. }) | ViewError::Apply(ApplyError::Storage(why)) => {
                 why.is_damage()
             }
-            ViewError::CopyDiffers(_) | ViewError::CopyOfDamaged(_) => true,
+            ViewError::CopyDiffers(_) | ViewError::CopyOfDamaged(_) | ViewError::Outvoted(_) => true,
             ViewError::Reported(why) => why.is_damage(),
             _ => false,
         }

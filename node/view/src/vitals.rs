@@ -1,5 +1,6 @@
 //! What the views of a node have observed of their disk.
 
+use beam_wire::Name;
 use beam_wire::message::metrics::Histogram;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -13,6 +14,8 @@ pub struct ViewVitals {
     pub saving_since: Option<Instant>,
     /// How often it was rebuilt because its data was damaged.
     pub rebuilds: u64,
+    /// The replicas from which it has differed in the last comparison, if no majority has decided that.
+    pub differing: Vec<Name>,
     /// Why it writes nothing more until its process is restarted.
     pub halted: Option<String>,
 }
@@ -31,6 +34,7 @@ impl ViewVitals {
             saves: self.saves,
             saving_since: self.saving_since.into_iter().chain(other.saving_since).min(),
             rebuilds: self.rebuilds + other.rebuilds,
+            differing: [self.differing, other.differing].concat(),
             halted: self.halted.or(other.halted),
         }
     }

@@ -112,6 +112,8 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::NodeOwnRenewal => call::<node::NodeOwnRenewal>,
         Kind::NodeSpace => call::<beam_wire::message::space::NodeSpace>,
         Kind::NodeVitals => call::<beam_wire::message::vitals::NodeVitals>,
+        Kind::LogRepairs => call::<beam_wire::message::repairs::LogRepairs>,
+        Kind::ApiRepairs => call::<beam_wire::message::repairs::ApiRepairs>,
         Kind::ApiVitals => call::<beam_wire::message::vitals::ApiVitals>,
         Kind::ApiReady => call::<beam_wire::message::vitals::ApiReady>,
         Kind::NodeConfig => call::<beam_wire::message::config::NodeConfig>,

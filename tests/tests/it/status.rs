@@ -21,6 +21,7 @@ async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>>
         checks: None,
         log: &[],
         vitals: &[],
+        repairs: &Default::default(),
         expiring: &[],
         configs: &[],
         quarantined: &[],

@@ -168,6 +168,8 @@ mod tests {
         NodeSpace      - - A  - - a
         NodeVitals     - - A  - - a
         ApiVitals      - - -  r w a
+        LogRepairs     L V A  - - a
+        ApiRepairs     - - -  r w a
         ApiReady       - - -  r w a
         ApiTransactions - - - r w a
         ApiEvaluate    - - -  r w a

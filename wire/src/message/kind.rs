@@ -126,6 +126,7 @@ kinds! {
     RaftTransfer     =  35, 1, Log,                     [Log],            None;
     RaftHeartbeat    =  36, 1, Log,                     [Log],            None;
     LogContact       =  40, 3, Log,                     [View, Api],      Some(Admin);
+    LogRepairs       = 221, 5, Log,                     [Log, View, Api], Some(Admin);
     LogSeal          = 139, 3, Log,                     [],               Some(Admin);
     LogClock         = 140, 3, Log,                     [Log],            None;
     LogStamps        = 141, 3, Log,                     [Api],            Some(Admin);
@@ -218,6 +219,7 @@ kinds! {
     ApiKeepAlive     = 210, 4, Api(Admission::Own),     [],               Some(Reader);
     ApiCommit        = 211, 4, Api(Admission::Write),   [],               Some(Reader);
     ApiRollback      = 212, 4, Api(Admission::Own),     [],               Some(Reader);
+    ApiRepairs       = 222, 5, Api(Admission::Status),  [],               Some(Reader);
     ApiVitals        = 218, 5, Api(Admission::Status),  [],               Some(Reader);
     ApiReady         = 219, 5, Api(Admission::Version), [],               Some(Reader);
     ApiTransactions  = 220, 5, Api(Admission::Status),  [],               Some(Reader);

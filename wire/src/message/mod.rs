@@ -47,6 +47,8 @@ pub mod options;
 pub mod ownership;
 pub mod query;
 pub mod raft;
+#[doc(hidden)]
+pub mod repairs;
 pub mod request;
 pub mod scope;
 pub mod search;

@@ -111,6 +111,8 @@ pub enum Ailment {
         /// The limit of its container or its machine.
         limit_bytes: u64,
     },
+    /// The checksums of a view differ from those of these replicas, and no majority says which are right.
+    ReplicasDiffer(Vec<Name>),
 }
 
 /// Succeeds if a request would be served now. It takes no slot of a query, and writes nothing.

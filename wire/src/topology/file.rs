@@ -1,6 +1,6 @@
 //! Follows `topology.toml` while a process runs, and logs what each change has done.
 
-use super::{LiveTopology, Reloaded, Topology, read_text};
+use super::{LiveTopology, Reloaded, read, read_text};
 use crate::env::Env;
 use crate::ids::Name;
 use crate::message::config::UnappliedTopology;
@@ -49,10 +49,11 @@ impl TopologyFile {
 
     fn take_over(&self, content: &Content, is_requested: bool) -> Result<(), String> {
         let name = self.path.display().to_string();
-        let file = Topology::parse(content.as_ref()?, &name).map_err(|error| error.to_string())?;
+        let (file, additions) = read::parse(content.as_ref()?, &name).map_err(|error| error.to_string())?;
         let running = self.topology.get();
         let Reloaded { topology, changes, need_restart } =
             running.reload(&file, &self.own).map_err(|why| why.to_string())?;
+        self.topology.set_additions(additions);
         if topology != *running {
             self.topology.set(topology);
         }

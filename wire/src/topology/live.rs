@@ -1,6 +1,6 @@
 //! The topology of a running process.
 
-use super::Topology;
+use super::{Additions, Topology};
 use crate::env::Watched;
 use crate::message::config::UnappliedTopology;
 use std::fmt;
@@ -10,13 +10,14 @@ use std::sync::Arc;
 #[derive(Clone)]
 pub struct LiveTopology {
     current: Arc<Watched<Arc<Topology>>>,
+    additions: Arc<Watched<Additions>>,
     unapplied: Arc<Watched<Option<UnappliedTopology>>>,
 }
 
 impl LiveTopology {
     /// Version 0 of a topology.
     pub fn new(topology: impl Into<Arc<Topology>>) -> LiveTopology {
-        LiveTopology { current: Arc::new(Watched::new(topology.into())), unapplied: Arc::default() }
+        LiveTopology { current: Arc::new(Watched::new(topology.into())), additions: Arc::default(), unapplied: Arc::default() }
     }
 
     /// The topology as it is now.
@@ -28,6 +29,18 @@ impl LiveTopology {
     pub fn set(&self, topology: impl Into<Arc<Topology>>) {
         let topology = topology.into();
         self.current.update(|current| *current = topology);
+    }
+
+    /// The further settings, as they are now.
+    #[doc(hidden)]
+    pub fn additions(&self) -> Additions {
+        self.additions.read(Additions::clone)
+    }
+
+    /// Replaces the further settings.
+    #[doc(hidden)]
+    pub fn set_additions(&self, additions: Additions) {
+        self.additions.update(|current| *current = additions);
     }
 
     /// Why the file that this topology follows is not fully in effect.

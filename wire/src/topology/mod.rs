@@ -12,6 +12,7 @@
 //!
 //! Not supported: addresses that are only in DNS (each node here has its own), and settings for single nodes.
 
+mod additions;
 mod address;
 mod check;
 mod dns;
@@ -27,6 +28,8 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
+pub use additions::Additions;
 pub use address::{Address, InvalidAddress};
 pub use dns::TopologyDns;
 #[doc(hidden)]
@@ -237,15 +240,17 @@ impl Node {
     }
 }
 
+fn read_file(path: &Path) -> Result<String, TopologyError> {
+    read_text(path).map_err(|source| TopologyError::Unreadable { file: path.display().to_string(), source })
+}
+
 impl Topology {
     /// Reads a `topology.toml`, in UTF-8 or UTF-16.
     ///
     /// # Errors
     /// If the file cannot be read or is invalid.
     pub fn load(path: &Path) -> Result<Topology, TopologyError> {
-        let file = path.display().to_string();
-        let text = read_text(path).map_err(|source| TopologyError::Unreadable { file: file.clone(), source })?;
-        Self::parse(&text, &file)
+        Self::parse(&read_file(path)?, &path.display().to_string())
     }
 
     /// Parses the content of a `topology.toml`. `file` is its name in errors.
@@ -253,7 +258,7 @@ impl Topology {
     /// # Errors
     /// If the content is invalid.
     pub fn parse(text: &str, file: &str) -> Result<Topology, TopologyError> {
-        read::parse(text, file)
+        Ok(read::parse(text, file)?.0)
     }
 
     /// Warnings about a topology that does not tolerate failures, one sentence each.

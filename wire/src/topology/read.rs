@@ -5,7 +5,7 @@ mod nodes;
 
 use super::fault::{Faults, TopologyError};
 use super::table::{Located, Section, suggest};
-use super::{Dns, Link, Log, NO_ZONE, Node, Query, Topology, Verdicts, View};
+use super::{Additions, Dns, Link, Log, NO_ZONE, Node, Query, Topology, Verdicts, View};
 use crate::command::SLOTS_LOG2;
 use crate::identity::Role;
 use crate::ids::Name;
@@ -17,17 +17,18 @@ use std::str::FromStr;
 use std::time::Duration;
 use toml::de::DeTable;
 
-pub(super) fn parse(text: &str, file: &str) -> Result<Topology, TopologyError> {
+pub(super) fn parse(text: &str, file: &str) -> Result<(Topology, Additions), TopologyError> {
     let faults = Faults::new(text);
+    let mut additions = Additions::default();
     let topology = match DeTable::parse(text) {
-        Ok(table) => topology(&faults, Section::new(&faults, &table)),
+        Ok(table) => topology(&faults, Section::new(&faults, &table), &mut additions),
         Err(e) => {
             faults.add(&e.span().unwrap_or(0..0), e.message());
             None
         }
     };
     match (topology, faults.into_sorted()) {
-        (Some(topology), found) if found.is_empty() => Ok(topology),
+        (Some(topology), found) if found.is_empty() => Ok((topology, additions)),
         (_, faults) => {
             debug_assert!(!faults.is_empty(), "rejected without a fault");
             Err(TopologyError::Faulty { file: file.into(), faults })
@@ -35,17 +36,17 @@ pub(super) fn parse(text: &str, file: &str) -> Result<Topology, TopologyError> {
     }
 }
 
-fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
+fn topology(faults: &Faults<'_>, mut root: Section<'_>, additions: &mut Additions) -> Option<Topology> {
     let cluster = root.required::<Name>("cluster");
     let dns = root.section("dns").map(dns).unwrap_or_default();
     let Datacenters { all: datacenters, witnesses, read_regions } = datacenters(faults, &mut root);
-    let log = root.section("log").map(|section| log(faults, section)).unwrap_or_default();
+    let log = root.section("log").map(|section| log(faults, section, additions)).unwrap_or_default();
     let verdicts = root.section("verdicts").map(verdicts).unwrap_or_default();
-    let view = root.section("view").map(view).unwrap_or_default();
+    let view = root.section("view").map(|section| view(section, additions)).unwrap_or_default();
     let query = root.section("query").map(query).unwrap_or_default();
     let federation = root.section("federation").map(super::federation::read).unwrap_or_default();
     let links = links(faults, &mut root, &datacenters);
-    let nodes = nodes(faults, &mut root, &datacenters);
+    let nodes = nodes(faults, &mut root, &datacenters, &mut additions.log_spares);
     // Without a zone or host names, the servers would never be asked.
     let has_host_names = nodes.iter().any(|node| super::Address::from(node.address).host_name().is_some());
     let needs_zone = !dns.servers.is_empty() && !has_host_names;
@@ -148,7 +149,7 @@ struct LogKeys {
     hold_bytes: Option<u64>,
 }
 
-fn log(faults: &Faults<'_>, mut section: Section<'_>) -> LogKeys {
+fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions) -> LogKeys {
     let preferred = section.optional("preferred");
     let heartbeat = section.integer("heartbeat_ms", 1..=60_000);
     let shortest = section.integer("election_min_ms", 1..=600_000);
@@ -159,6 +160,7 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>) -> LogKeys {
     let keep = section.optional::<Period>("keep");
     let keep_entries = section.integer("keep_entries", 0..=1 << 40);
     let hold_gib = section.integer("hold_gib", 1..=1 << 20);
+    additions.log_spare_after = section.optional::<Period>("spare_after").map(|period| period.value.0);
 
     if let (Some(heartbeat), Some(shortest)) = (&heartbeat, &shortest)
         && shortest.value <= heartbeat.value
@@ -201,7 +203,7 @@ fn verdicts(mut section: Section<'_>) -> Verdicts {
     Verdicts { slots_log2, window }
 }
 
-fn view(mut section: Section<'_>) -> View {
+fn view(mut section: Section<'_>, additions: &mut Additions) -> View {
     let (history, history_time) = match section.has_text("history") {
         true => (None, section.optional::<Period>("history").map(|period| period.value.0)),
         false => (section.integer("history", 0..=1 << 40).map(|n| n.value), None),
@@ -213,6 +215,9 @@ fn view(mut section: Section<'_>) -> View {
     let calls = section.integer("calls", 1..=1 << 20).map(|n| n.value as u32);
     let cache_mib = section.integer("cache_mib", 16..=1 << 20).map(|n| n.value as u32);
     let spare_after = section.optional::<Period>("spare_after").map(|period| period.value.0);
+    if let Some(period) = section.optional::<Period>("compare_every") {
+        additions.compare_every = period.value.0;
+    }
     section.end();
     View {
         history,

@@ -436,11 +436,21 @@ fn contradictory_declarations_are_refused() {
         (preferred("witness = true"), "datacenter fr is a witness, which does not lead"),
         (preferred("read_region = true"), "datacenter fr is a read region, which does not lead"),
         (small("").replace("name = \"va\"", "name = \"va\"\nread_region = true"), "a read region has no vote"),
-        (with_second("", &format!("{log}\nspare = true")), "`spare` is only valid for views"),
+        (with_second("", &format!("{log}\nspare = true")), "has no other log node that two could replace"),
+        (with_second("", "roles = [\"api\"]\nspare = true"), "`spare` is only valid for views and log nodes"),
         (with_second("", &format!("{view}\nspare = true\npartition = \"1/2\"")), "remove `partition` or `spare`"),
     ];
     for (text, says) in table {
         let found = faults(&text);
         assert!(found.len() == 1 && found[0].contains(says), "{says}: {found:?}");
     }
+}
+
+#[test]
+fn a_spare_log_node_counts_as_no_voter() {
+    let spare = "[[node]]\nname = \"spare\"\ndatacenter = \"va\"\nroles = [\"log\"]\naddress = \"127.0.0.1:9\"\nspare = true\n";
+    let text = format!("{}\n{spare}", include_str!("../../../topology.toml"));
+    let (topology, additions) = super::read::parse(&text, "topology.toml").unwrap();
+    assert_eq!(additions.log_spares, [Name::new("spare").unwrap()].into());
+    assert_eq!((topology.warnings().len(), additions.warnings(&topology).len()), (1, 0));
 }

@@ -15,6 +15,7 @@ mod requests;
 mod search;
 mod values;
 mod views;
+mod repairs;
 mod vitals;
 
 use beam_wire::codec;
@@ -72,6 +73,7 @@ fn encodings_have_not_changed() {
     nouns::nouns(&mut samples);
     config::add(&mut samples);
     vitals::add(&mut samples);
+    repairs::add(&mut samples);
     databases::add(&mut samples);
     open::add(&mut samples);
     requests::add(&mut samples);

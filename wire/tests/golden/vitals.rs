@@ -29,6 +29,7 @@ pub fn add(samples: &mut Samples) {
         ("lossy_link", Ailment::LossyLink { to: name("ie"), percent: 16 }),
         ("pauses", Ailment::Pauses(3)),
         ("rebuilds", Ailment::Rebuilds(2)),
+        ("replicas_differ", Ailment::ReplicasDiffer(vec![name("b")])),
         ("too_little_memory", Ailment::TooLittleMemory { needed_bytes: 2, limit_bytes: 1 }),
     ];
     ailments.into_iter().for_each(|(label, ailment)| samples.add(label, ailment));

@@ -5,7 +5,7 @@ use beam_wire::message::vitals::{Ailment, Vitals};
 use beam_wire::{Name, Role};
 
 /// The names of the kinds of ailments, in JSON and in metrics.
-pub const KINDS: [&str; 8] = [
+pub const KINDS: [&str; 9] = [
     "slow_disk",
     "stalling_disk",
     "unsaved_view",
@@ -14,6 +14,7 @@ pub const KINDS: [&str; 8] = [
     "pauses",
     "rebuilds",
     "too_little_memory",
+    "replicas_differ",
 ];
 
 /// One of [`KINDS`].
@@ -27,6 +28,7 @@ pub fn kind_of(ailment: &Ailment) -> &'static str {
         Ailment::Pauses(_) => "pauses",
         Ailment::Rebuilds(_) => "rebuilds",
         Ailment::TooLittleMemory { .. } => "too_little_memory",
+        Ailment::ReplicasDiffer(_) => "replicas_differ",
     }
 }
 
@@ -89,6 +91,9 @@ pub(super) fn sentence(nodes: &[Name], datacenter: &Name, ailment: &Ailment) -> 
         Ailment::Rebuilds(rebuilds) => {
             format!("the data of the view on {node} was damaged and rebuilt {rebuilds} times since the node started")
         }
+        Ailment::ReplicasDiffer(others) => {
+            format!("the view of {node} differs from {}, and no majority says which is right", listed(others))
+        }
         Ailment::TooLittleMemory { needed_bytes, limit_bytes } => format!(
             "{node} may need {} MiB of memory with its settings, and its limit is {} MiB",
             needed_bytes >> 20,
@@ -115,6 +120,9 @@ pub(super) fn remedy(nodes: &[Name], ailment: &Ailment) -> String {
         Ailment::LossyLink { .. } => "check that link for congestion, faulty hardware and a wrong MTU".into(),
         Ailment::Pauses(_) => format!("check {node} for swapping, a processor quota, or an overloaded host"),
         Ailment::Rebuilds(_) => format!("replace the disk of {node}, or check its memory; then restart the node"),
+        Ailment::ReplicasDiffer(_) => {
+            "run beam verify --scan, which finds a damaged disk; otherwise see \"Replicas differ\" in docs/operate/repairs.md".into()
+        }
         Ailment::TooLittleMemory { .. } => format!("give {node} more memory, or lower [view] cache_mib"),
     }
 }

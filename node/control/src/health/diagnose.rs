@@ -1,5 +1,6 @@
 //! From reports to findings.
 
+use beam_wire::message::repairs::Repairs;
 use super::config::{self, Expiries};
 use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::Log;
@@ -41,6 +42,8 @@ pub struct Reports<'a> {
     pub configs: &'a [ConfigReport],
     /// What nodes have observed of their disks, links and processes.
     pub vitals: &'a [Vitals],
+    /// What the cluster has done by itself.
+    pub repairs: &'a Repairs,
     /// The queries that nodes refuse.
     pub quarantined: &'a [Suspect],
     /// How far back the database can be read, if an api node knows that.
@@ -64,6 +67,10 @@ pub struct Health {
     pub read_regions: BTreeSet<Name>,
     /// Its spares that respond.
     pub spares: Vec<Spare>,
+    /// The nodes that do not respond, and whose work a spare has taken over. They are no finding.
+    pub replaced: BTreeSet<Name>,
+    /// What the cluster has done by itself.
+    pub repairs: Repairs,
     /// When the certificates of the authority and of connected clients expire.
     pub expiries: Expiries,
     /// The datacenters whose loss would stop writes or queries now.
@@ -110,7 +117,8 @@ impl Health {
 
 /// Finds what is wrong, what may fail next, and what helps.
 pub fn diagnose(reports: &Reports<'_>) -> Health {
-    let Reports { status, expiring, quarantined, past, topology, .. } = *reports;
+    let reports = &Reports { topology: &reports.repairs.applied_to(reports.topology), ..*reports };
+    let Reports { status, expiring, quarantined, past, topology, repairs, .. } = *reports;
     let undiscovered = undiscovered(reports);
     let (log, views) = (Log::of(reports), Views::of(reports));
     let options = TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
@@ -122,6 +130,8 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
 
     let mut findings = log.findings();
     findings.extend(views.findings(truncation.as_ref().map(|truncation| truncation.first), &undiscovered));
+    let replaced = take_replaced(&mut findings, reports);
+    findings.extend(repairs.given_up().map(|record| Finding::degraded(Cause::RepairGivenUp(record.clone()), Some(Remedy::ResumeRepairs))));
     findings.extend(unreachable_api_nodes(reports));
     if !undiscovered.is_empty() {
         let cause = Cause::NodesUndiscovered { nodes: undiscovered.clone(), by: status.node.clone() };
@@ -174,6 +184,8 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         witnesses: topology.witnesses.clone(),
         read_regions: topology.read_regions.clone(),
         spares: views.spares(),
+        replaced,
+        repairs: repairs.clone(),
         expiries: Expiries::of(reports.configs),
         losses,
         sound_voters: sound.voters.len(),
@@ -187,6 +199,18 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         backups: known_backups.to_vec(),
         truncation: truncation.map(|truncation| (truncation, options)),
     }
+}
+
+/// Removes the findings about nodes that do not respond, and that spares have replaced. Returns these nodes.
+fn take_replaced(findings: &mut Vec<Finding>, Reports { repairs, topology, .. }: &Reports<'_>) -> BTreeSet<Name> {
+    let replaced = |finding: &Finding| match &finding.cause {
+        Cause::LogNodeUnreachable { node, quorum: None, .. } if repairs.is_replaced(node, Role::Log) => Some(node.clone()),
+        Cause::ViewUnreachable { node, .. } if topology.is_spare(node) && repairs.is_replaced(node, Role::View) => Some(node.clone()),
+        _ => None,
+    };
+    let nodes = findings.iter().filter_map(replaced).collect();
+    findings.retain(|finding| replaced(finding).is_none());
+    nodes
 }
 
 /// The single node of the topology, unless the cluster has another log node or view: the file may be older than these.

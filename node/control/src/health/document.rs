@@ -62,6 +62,8 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
         "findings": health.findings.iter().map(|finding| finding.document()).collect::<Vec<_>>(),
         "datacenters": datacenters.collect::<Vec<_>>(),
         "spares": spares.collect::<Vec<_>>(),
+        "replaced": health.replaced,
+        "repairs": crate::repairs::document(&health.repairs),
         "single_node": health.is_single_node,
         "standby": health.standby.as_ref().map(|standby| standby.document()),
         "sound_voters": health.sound_voters,

@@ -1,5 +1,6 @@
 //! Findings: how bad, why, and what helps.
 
+use beam_wire::message::repairs::Record;
 use super::backups::BackupFault;
 use super::config::{ConfigFault, ConfigRemedy};
 use super::restoring::Restoring;
@@ -236,6 +237,8 @@ pub enum Cause {
     },
     /// Nodes refuse a query that was running when nodes ended or hung, twice. Its text is empty unless an administrator asks.
     QueryQuarantined(Suspect),
+    /// A node has needed the same automatic repair too often, and does not get it again.
+    RepairGivenUp(Record),
     /// A continuous backup would not restore the newest data.
     Backup {
         /// Its URL.
@@ -303,7 +306,7 @@ pub enum Remedy {
     ReplaceVoter(Name),
     /// Wait until a voter has archived its outdated log, or run `beam log rebuild`.
     RebuildLog(Name),
-    /// Run `beam log rebuild` on a node whose log is damaged. It then copies the log of the leader.
+    /// Wait until a node has rebuilt its damaged log, or run `beam log rebuild`. It copies the log of the leader.
     RebuildDamagedLog {
         /// The node.
         node: Name,
@@ -363,6 +366,8 @@ pub enum Remedy {
     RenewCertificates,
     /// Allow the query with this fingerprint again, once it is known to be harmless.
     AllowQuery(u64),
+    /// Remove the cause of a repair that repeats, and run `beam repairs resume`.
+    ResumeRepairs,
     /// Start a writer of the backup at this URL, or repair what it reports. Or forget the backup.
     ResumeBackup(String),
     /// Wait while the writer of a backup copies a base.

@@ -123,6 +123,7 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::CertificatesExpire { nodes, days } => {
             json!({ "kind": "certificates_expire", "nodes": names(nodes), "days": days })
         }
+        Cause::RepairGivenUp(record) => json!({ "kind": "repair_given_up", "node": record.node, "repair": crate::repairs::record_document(record) }),
         Cause::BackupsUnknown(why) => json!({ "kind": "backups_unknown", "error": why }),
         Cause::Backup { url, fault } => fault.document(url),
         Cause::QueryQuarantined(Suspect { query, incidents, .. }) => json!({
@@ -207,6 +208,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::DecideBackup(url, _) => json!({ "kind": "decide_backup", "url": url }),
         Remedy::AwaitBase => json!({ "kind": "wait_for_base" }),
         Remedy::DrillBackup(url) => json!({ "kind": "drill_backup", "url": url }),
+        Remedy::ResumeRepairs => json!({ "kind": "resume_repairs" }),
         Remedy::AllowQuery(id) => json!({ "kind": "allow_query", "id": format!("{id:016x}") }),
         Remedy::FreeDisk(node) => json!({ "kind": "free_disk", "node": node.as_str() }),
         Remedy::ReturnDatacenter(datacenter) => {

@@ -283,6 +283,7 @@ impl Cluster {
             checks: Some(&checks),
             log: &[],
             vitals: &[],
+            repairs: &Default::default(),
             expiring: &self.expiring,
             configs: &[],
             quarantined: &self.quarantined,

@@ -174,6 +174,7 @@ impl fmt::Display for Cause {
                     in_days(*days)
                 ),
             },
+            Cause::RepairGivenUp(record) => f.write_str(&crate::repairs::sentence(record)),
             Cause::BackupsUnknown(why) => write!(f, "it is unknown whether continuous backups are up to date: {why}"),
             Cause::Backup { url, fault } => f.write_str(&fault.sentence(url)),
             Cause::QueryQuarantined(suspect) => {
@@ -306,7 +307,7 @@ impl fmt::Display for Remedy {
                 }
                 write!(
                     f,
-                    "stop {node}, run beam log rebuild --data DIR on its machine, and start it; it copies the log"
+                    "{node} rebuilds its log by itself unless repairs are paused; or stop it, run beam log rebuild --data DIR on its machine, and start it"
                 )
             }
             Remedy::TransferLeadership(leader) => {
@@ -395,6 +396,7 @@ impl fmt::Display for Remedy {
                     "if the query was not the cause, or Beam has been fixed, allow it again: beam allow {id:016x}"
                 )
             }
+            Remedy::ResumeRepairs => write!(f, "check the disk, the memory and the network of that machine; then: beam repairs resume"),
             Remedy::Config(remedy) => write!(f, "{remedy}"),
             Remedy::RenewCertificates => write!(
                 f,
@@ -440,6 +442,7 @@ impl Remedy {
             Remedy::ReturnDatacenter(datacenter) => vec![format!("beam log return {datacenter}")],
             Remedy::FreeDisk(_) => vec!["beam log truncate INDEX".to_owned()],
             Remedy::AwaitElection => vec!["beam log members".to_owned()],
+            Remedy::ResumeRepairs => vec!["beam repairs resume".to_owned()],
             Remedy::AllowQuery(id) => vec![format!("beam allow {id:016x}")],
             Remedy::ResumeBackup(url) => vec![format!("beam backup {url} --follow")],
             Remedy::DrillBackup(url) => vec![format!("beam backup drill {url}")],

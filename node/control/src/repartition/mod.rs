@@ -8,16 +8,16 @@
 //! what the nodes report and nothing else. So the command can stop at any moment: run again, it continues where it was, and a
 //! node that lost its disk meanwhile gets its orders again. [`Nodes`] asks the nodes and gives the orders.
 //!
-//! A spare changes what a node holds, too, and from the same reports: [`Nodes::stand_by`] waits until it should take over.
+//! A spare changes what a node holds, too, and from the same reports: [`Watch`] says when it should take over.
 //!
 //! What it never does: leave a range with fewer replicas than asked for, or delete a view before its replacements serve and all views agree.
 
 mod conflict;
 mod execute;
+mod log_state;
 mod plan;
 mod progress;
 mod report;
-mod stand_by;
 mod takeover;
 #[cfg(test)]
 mod tests;
@@ -28,3 +28,4 @@ pub use execute::Nodes;
 pub use plan::{Impossible, Layout, Plan, Refused, Target, Warning, plan};
 pub use progress::{LAG_MAX, Progress, Step, Waiting, next};
 pub use report::NodeReport;
+pub use takeover::{LogState, Takeover, Watch, is_surplus};

@@ -7,6 +7,8 @@
 //! A replica is dead once it has not responded for `[view] spare_after`. That time counts only while the rest of the datacenter responds
 //! and is not drained: otherwise the silence says nothing about this node.
 
+use crate::coverage::Newest;
+use beam_wire::message::view::ViewStatusReply;
 use super::report::{NodeReport, sorted};
 use crate::coverage::lacks_replica;
 use beam_wire::Name;
@@ -18,15 +20,16 @@ use std::time::Duration;
 
 /// What a spare should hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Takeover {
+pub struct Takeover {
     /// The dead replica.
     pub from: Name,
+    /// Its ranges.
     pub serves: Vec<Served>,
 }
 
 /// What the log nodes say about the datacenter of the spare.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct LogState {
+pub struct LogState {
     /// The log responds, and the datacenter is not drained.
     pub is_in_service: bool,
     /// A log node of the datacenter responds.
@@ -35,7 +38,7 @@ pub(super) struct LogState {
 
 /// What a spare remembers of the view nodes in its datacenter.
 #[derive(Default)]
-pub(super) struct Watch {
+pub struct Watch {
     silent_since: BTreeMap<Name, Duration>,
     /// What each held when it last responded. After a repartitioning or a takeover, the topology may say something else.
     held: BTreeMap<Name, Vec<Served>>,
@@ -94,6 +97,16 @@ impl Watch {
     fn ranges_of<'a>(&'a self, node: &Name, topology: &'a Topology) -> &'a [Served] {
         self.held.get(node).or(topology.node(node).map(|node| &node.serves)).map_or(&[], Vec::as_slice)
     }
+}
+
+/// Whether the other nodes of its datacenter serve all that a node holds, as often as the topology plans, and follow the log closely.
+pub fn is_surplus(own: &Node, held: &[Served], topology: &Topology, reports: &[NodeReport]) -> bool {
+    let stays = |report: &&NodeReport| report.datacenter == own.datacenter && report.node != own.name && !topology.is_spare(&report.node);
+    let newest = Newest::of(reports.iter().flat_map(NodeReport::statuses));
+    let is_sound = |view: &&ViewStatusReply| view.state == ViewState::Serving && !newest.lags_far(view);
+    let views = reports.iter().filter(stays).flat_map(NodeReport::statuses).filter(is_sound);
+    let holders = Vec::from_iter(views.map(|view| &view.serves[..]));
+    !lacks_replica(topology, &own.datacenter, held, &holders, 1)
 }
 
 /// Whether the views that answer, in any datacenter, together hold these ranges.
@@ -206,6 +219,24 @@ mod tests {
         ["view-va-1b", "view-va-2a", "view-va-2b", "s2"].into_iter().for_each(|node| scene.set(node, "down"));
         scene.log.responds_here = false;
         assert_eq!([scene.at(2000), scene.at(3000)], ["waits", "waits"], "the spare may be the one that is cut off");
+    }
+
+    #[test]
+    fn a_replaced_node_keeps_its_view_until_its_spare_serves() {
+        let mut scene = Scene::of("s1");
+        let own = scene.topology.node(&name("view-va-1a")).unwrap().clone();
+        for node in &mut scene.topology.nodes {
+            match node.name.as_str() {
+                "view-va-1a" => node.serves.clear(),
+                "s1" => node.serves.clone_from(&own.serves),
+                _ => {}
+            }
+        }
+        let mut with = |node, views| {
+            scene.set(node, views);
+            is_surplus(&own, &own.serves, &scene.topology, &scene.reports)
+        };
+        assert_eq!([with("s1", "1/2.bootstrapping"), with("s1", "1/2.serving"), with("view-va-1b", "down")], [false, true, false]);
     }
 
     #[test]

@@ -120,6 +120,14 @@ impl Finding {
         matches!(self.what, What::Disk | What::Past)
     }
 
+    /// Whether a majority contradicts a checksum that this view has reported itself, and not only a sum of which it is a part.
+    pub fn outvotes(&self, node: &Name, serves: &[Served]) -> bool {
+        let holds = |whole: &Served| {
+            serves.iter().any(|held| held.space == whole.space && held.range.intersect(&whole.range) == Some(whole.range))
+        };
+        matches!(self.what, What::Live | What::Verdicts) && self.wrong.contains(node) && self.served.as_ref().is_none_or(holds)
+    }
+
     /// Whether another finding is about the same data.
     pub fn same_place(&self, other: &Finding) -> bool {
         (self.what, self.served) == (other.what, other.served)

@@ -33,6 +33,7 @@ pub const ASSETS: &[(&str, &str)] = &[
     ("examples.js", include_str!("assets/examples.js")),
     ("facts.js", include_str!("assets/facts.js")),
     ("feed.js", include_str!("assets/feed.js")),
+    ("repairs.js", include_str!("assets/repairs.js")),
     ("findings.js", include_str!("assets/findings.js")),
     ("format.js", include_str!("assets/format.js")),
     ("gateway.js", include_str!("assets/gateway.js")),

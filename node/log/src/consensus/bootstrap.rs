@@ -211,8 +211,8 @@ impl Bootstrapper {
         std::future::pending().await
     }
 
-    /// The first members, if this node is to create the cluster: all log nodes of the topology answer, and all are empty. Those of read
-    /// regions are not waited for, and [add themselves](crate::membership::rejoin) later.
+    /// The first members, if this node is to create the cluster: all log nodes of the topology answer, and all are empty. Spares and those
+    /// of read regions are not waited for, and [add themselves](crate::membership::rejoin) later.
     /// (This node may have created it already, and lost power before that was on its disk: then it does so again.)
     async fn find_members(&self, old_data: &mut OldData) -> Result<BTreeMap<u64, LogNode>, Blocker> {
         let options = &self.group.options;
@@ -232,8 +232,8 @@ impl Bootstrapper {
         let mut was_member = false;
         for (node, answer) in answers {
             match answer {
-                Ok(info) if is_empty(&info) && !layout.may_vote(node) => {}
-                Err(_) if !layout.may_vote(node) => {}
+                Ok(info) if is_empty(&info) && !layout.votes_at_first(node) => {}
+                Err(_) if !layout.votes_at_first(node) => {}
                 Ok(info) if is_empty(&info) => {
                     empty.insert(info.raft_id, node.clone());
                 }
@@ -257,7 +257,7 @@ impl Bootstrapper {
             return Err(Blocker::Unreachable(unreachable));
         }
         let distinct: BTreeSet<_> = empty.values().map(|m| &m.node).collect();
-        let voters: Vec<&LogNode> = layout.log_nodes.iter().filter(|node| layout.may_vote(node)).collect();
+        let voters: Vec<&LogNode> = layout.log_nodes.iter().filter(|node| layout.votes_at_first(node)).collect();
         if distinct.len() != voters.len() {
             return Err(Blocker::DuplicateRaftId);
         }

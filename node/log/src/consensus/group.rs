@@ -82,7 +82,7 @@ impl Group {
         let voters: Vec<_> = membership.voter_ids().filter_map(|id| membership.get_node(&id)).collect();
         if voters.is_empty() {
             let layout = self.options.layout();
-            return layout.log_nodes.iter().filter(|n| layout.may_vote(n)).map(|n| n.node.clone()).collect();
+            return layout.log_nodes.iter().filter(|n| layout.votes_at_first(n)).map(|n| n.node.clone()).collect();
         }
         voters.into_iter().map(|n| n.node.clone()).collect()
     }

@@ -1,10 +1,11 @@
 //! What the topology says about the log now. It may change while the node runs.
 
+use std::time::Duration;
 use super::options::LogOptions;
 use crate::types::LogNode;
 use beam_wire::Role;
 use beam_wire::ids::Name;
-use beam_wire::topology::Node;
+use beam_wire::topology::{Node, SPARE_AFTER};
 use std::collections::BTreeSet;
 
 /// See the top of this file.
@@ -20,18 +21,22 @@ pub(crate) struct Layout {
     pub witnesses: BTreeSet<Name>,
     /// The datacenters whose log nodes never vote.
     pub read_regions: BTreeSet<Name>,
+    /// The log nodes that join as learners.
+    pub spares: BTreeSet<Name>,
+    /// For how long a voter may be silent before a learner of its datacenter replaces it; for ever if none.
+    pub spare_after: Option<Duration>,
 }
 
 impl Layout {
-    /// Whether a log node may become a voter.
-    pub fn may_vote(&self, node: &LogNode) -> bool {
-        !self.read_regions.contains(&node.datacenter)
+    /// Whether a log node is among the voters of a new log.
+    pub fn votes_at_first(&self, node: &LogNode) -> bool {
+        !self.read_regions.contains(&node.datacenter) && !self.spares.contains(&node.node)
     }
 }
 
 impl LogOptions {
     pub(crate) fn layout(&self) -> Layout {
-        let Some(topology) = self.topology.as_ref().map(|topology| topology.get()) else {
+        let Some((topology, additions)) = self.topology.as_ref().map(|topology| (topology.get(), topology.additions())) else {
             return Layout { log_nodes: self.members.clone(), preferred: self.preferred.clone(), ..Layout::default() };
         };
         let log_node = |node: &Node| LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };
@@ -41,6 +46,8 @@ impl LogOptions {
             preferred: topology.log.preferred.clone(),
             witnesses: topology.witnesses.clone(),
             read_regions: topology.read_regions.clone(),
+            spares: additions.log_spares,
+            spare_after: Some(additions.log_spare_after.or(topology.view.spare_after).unwrap_or(SPARE_AFTER)),
         }
     }
 }

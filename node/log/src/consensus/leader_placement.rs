@@ -1,5 +1,6 @@
 //! Leader placement: the leader is in the datacenter that the topology prefers while that is healthy, and never in a
-//! drained one, in a witness, or on a full disk, while another voter can lead.
+//! drained one, in a witness, or on a full disk, while another voter can lead. If the topology prefers none, the place where it
+//! [serves best](super::demand) counts as preferred.
 //!
 //! The voter of a witness stands for election like any other, and then hands over: it may be the only one that has the last entries
 //! of a leader that was lost.
@@ -9,6 +10,10 @@
 //! longer before leadership returns to it ([`super::lost_leaders`]). The voter must also agree, after a [probe](super::link_probe) of its
 //! links.
 
+use super::demand::{Better, Demands};
+use beam_remote::log::RemoteLog;
+use beam_wire::Timestamp;
+use beam_wire::message::repairs::{Action, Record};
 use super::full_disks::FullDisks;
 use super::group::Group;
 use super::leadership::Leadership;
@@ -67,6 +72,19 @@ impl Rules<'_> {
     fn must_leave(&self) -> bool {
         self.full || self.drained.contains(self.here) || self.witnesses.contains(self.here)
     }
+
+    /// Why the leader moves, if it does.
+    fn reason(&self, better: Option<&Better>) -> String {
+        match better {
+            _ if self.full => "its disk is full, or hangs".into(),
+            _ if self.drained.contains(self.here) => "its datacenter is drained".into(),
+            _ if self.witnesses.contains(self.here) => "its datacenter is a witness".into(),
+            Some(Better { there, here, .. }) => {
+                format!("requests take {} ms with the leader there, and {} ms now", there.as_millis(), here.as_millis())
+            }
+            None => "the topology prefers that datacenter".into(),
+        }
+    }
 }
 
 impl Placement {
@@ -109,6 +127,8 @@ pub(crate) struct LeaderPlacement {
     pub transfers: Arc<Transfers>,
     pub full_disks: Arc<FullDisks>,
     pub superseded: Arc<Superseded>,
+    pub demands: Arc<Demands>,
+    pub remote: RemoteLog,
 }
 
 impl LeaderPlacement {
@@ -132,19 +152,24 @@ impl LeaderPlacement {
             leadership.set_leading(leads);
             if !leads {
                 placement = Placement::default();
+                self.demands.update(|better| *better = None);
                 continue;
             }
             // Even a drained datacenter is a better place than a disk that hangs: see `super::hung_disk`.
             let drained = if store.hangs() { BTreeSet::new() } else { store.machine().course.drained.clone() };
             let layout = group.options.layout();
-            let (here, preferred, witnesses) =
-                (&group.options.datacenter, layout.preferred.as_ref(), &layout.witnesses);
+            let better = self.demands.read(Option::clone).filter(|_| layout.preferred.is_none());
+            let preferred = layout.preferred.as_ref().or(better.as_ref().map(|better| &better.datacenter));
+            let (here, witnesses) = (&group.options.datacenter, &layout.witnesses);
             let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);
             let (now, others) = (group.env.now(), self.others());
             others.iter().filter(|voter| !voter.healthy).for_each(|voter| lost.unhealthy(voter.id, now));
             let rules = Rules { here, preferred, drained: &drained, witnesses, full, stable_for, lost: &lost };
             if let Some(to) = placement.choose(now, &rules, &others) {
-                if !rules.must_leave() && !self.agrees(to).await {
+                let reason = rules.reason(better.as_ref());
+                if rules.must_leave() {
+                    self.record_departure(to, &reason);
+                } else if !self.may_move(to, &reason).await {
                     placement.healthy_since.remove(&to);
                     continue;
                 }
@@ -156,12 +181,23 @@ impl LeaderPlacement {
         }
     }
 
-    /// Whether a voter finds itself fit to take over, and this node still leads.
-    async fn agrees(&self, id: u64) -> bool {
+    /// A pause does not keep a leader where it cannot work, so this is only recorded.
+    fn record_departure(&self, to: u64, reason: &str) {
+        let Group { env, options, .. } = &self.group;
+        let Some(voter) = self.group.other_voters().remove(&to) else { return };
+        let action = Action::MoveLeader { to: voter.node };
+        let (remote, record) = (self.remote.clone(), Record::new(Timestamp::from_unix(env.unix_time()), options.node.clone(), action, reason));
+        env.tasks().serve("log.record", async move { remote.record_repair(record).await }).detach();
+    }
+
+    /// Whether a voter finds itself fit to take over, the move is permitted, and this node still leads.
+    async fn may_move(&self, id: u64, reason: &str) -> bool {
         let Some(voter) = self.group.other_voters().remove(&id) else { return false };
         let answer = examine(&self.group, &self.network, (id, &voter), Examination::BeforeTransfer, QUICK).await;
         // A voter of an earlier version knows no examination.
-        answer.unwrap_or_else(|error| error.code == Code::Invalid) && self.group.is_leader()
+        let agrees = answer.unwrap_or_else(|error| error.code == Code::Invalid) && self.group.is_leader();
+        let (me, action) = (&self.group.options.node, Action::MoveLeader { to: voter.node });
+        agrees && self.remote.begin_repair(me, action, reason).await.is_ok() && self.group.is_leader()
     }
 
     /// All voters except this leader.

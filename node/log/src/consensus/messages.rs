@@ -77,6 +77,8 @@ pub enum HeartbeatBody {
     Probe,
     /// The receiver probes its own links. The answer is a `bool`: whether it would be a sound leader.
     Examine(Examination),
+    /// The answer is the load and the round trips of the receiver ([`super::demand::Demand`]).
+    Demand,
 }
 
 /// The answer to [`HeartbeatBody::Ask`]. Unlike the answers of a pipe, it does not repeat the ids of the request.

@@ -5,6 +5,7 @@ pub(crate) mod bootstrap;
 pub(crate) mod chosen;
 pub(crate) mod commits;
 pub(crate) mod connections;
+pub(crate) mod demand;
 pub(crate) mod election;
 pub(crate) mod envelope;
 mod first_copies;

@@ -1,5 +1,6 @@
 //! The Raft messages of the other log nodes: each is checked before it reaches openraft.
 
+use super::demand;
 use super::chosen::Flushed;
 use super::commits::Commits;
 use super::group::Group;
@@ -50,6 +51,7 @@ pub(crate) struct Receive {
     pub succession: Arc<Succession>,
     pub promises: Arc<Promises>,
     pub identity: Arc<Identity>,
+    pub requests: Arc<demand::Requests>,
 }
 
 impl Receive {
@@ -196,6 +198,7 @@ impl Receive {
                 self.leadership.hear_complaint();
                 call.reply(&RaftBytes(bytes::Bytes::new())).await
             }
+            HeartbeatBody::Demand => call.reply(&encode(&Box::pin(self.requests.report(&self.group, &self.network)).await)).await,
             HeartbeatBody::Probe => Box::pin(link_probe::answer(call)).await,
             HeartbeatBody::Examine(examination) => {
                 let is_sound = Box::pin(self.examine(examination, call.request.envelope.from_raft_id)).await;

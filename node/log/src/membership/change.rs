@@ -105,7 +105,7 @@ impl Changes {
 
     /// Writes a change of members, unless they have changed meanwhile. False if it was not written, and another attempt
     /// may succeed.
-    async fn write_members(
+    pub(super) async fn write_members(
         &self,
         known: &Known,
         change: members::ChangeMembers,
@@ -125,7 +125,7 @@ impl Changes {
     }
 
     /// The state of the members, and of the node that a change is about; none if this node does not lead.
-    async fn collect(&self, change: Option<&Change>) -> Result<Option<Known>, CallError> {
+    pub(super) async fn collect(&self, change: Option<&Change>) -> Result<Option<Known>, CallError> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         let epoch = readiness.epoch()?;
         let (membership, at, last, leader, matched) = {

@@ -113,11 +113,31 @@ pub fn finish(known: &Known) -> Option<(ChangeMembers, FormerVoters)> {
     }
     let has_quorum = |voters: &BTreeSet<u64>| known.responding(voters) >= quorum(voters).size();
     let (goal, former) = match (has_quorum(new), has_quorum(old)) {
+        (true, _) if is_exchange(known, old, new) => (new, FormerVoters::Learn),
         (true, _) => (new, FormerVoters::Leave),
         (false, true) => (old, FormerVoters::Learn),
         (false, false) => return None,
     };
     Some((ChangeMembers::ReplaceAllVoters(goal.clone()), former))
+}
+
+/// Whether a change gives the vote of one node to another, as [`exchange`] does.
+fn is_exchange(known: &Known, old: &BTreeSet<u64>, new: &BTreeSet<u64>) -> bool {
+    let changed = old.symmetric_difference(new).filter_map(|id| known.membership.get_node(id));
+    old.len() == new.len() && matches!(Vec::from_iter(changed)[..], [one, other] if one.node != other.node)
+}
+
+/// The change that gives the vote of a dead voter to a learner, if that is safe now.
+pub fn exchange(known: &Known, dead: u64, spare: u64) -> Option<ChangeMembers> {
+    let [voters] = &known.membership.get_joint_config()[..] else { return None };
+    let LogNode { node, datacenter } = known.membership.get_node(&spare)?;
+    // A learner with a second Raft id is replacing its own former one.
+    let is_free = !voters.contains(&spare) && known.ids_of(node).len() == 1 && !known.read_regions.contains(datacenter);
+    let is_fit = known.caught_up(spare) && !known.health(spare).full;
+    let staying = BTreeSet::from_iter(voters.iter().copied().filter(|id| *id != dead));
+    let has_majority = staying.len() < voters.len() && known.responding(&staying) >= quorum(voters).size();
+    let steps = vec![ChangeMembers::AddVoterIds([spare].into()), ChangeMembers::RemoveVoters([dead].into())];
+    (is_free && is_fit && has_majority).then_some(ChangeMembers::Batch(steps))
 }
 
 /// What happens to nodes that lose their vote.

@@ -5,5 +5,6 @@ pub(crate) mod members;
 pub(crate) mod plan;
 pub(crate) mod rejoin;
 pub(crate) mod removed;
+pub(crate) mod spares;
 pub(crate) mod text;
 pub(crate) mod witness;

@@ -7,9 +7,13 @@
 //! Nothing is done unless a quorum of the other voters confirms a leader: without one, a recovery may need this node's files. A node
 //! that the members do not list under any id never adds itself, since an operator may have removed it.
 //!
-//! The node of a read region has no vote to lose or to gain, so it does more by itself: it adds itself as a learner whenever it is
-//! empty, and archives a log that a recovery has superseded.
+//! A spare and the node of a read region add themselves as learners whenever they are empty. The latter has no vote to lose or to gain,
+//! so it also archives a log that a recovery has superseded.
 
+use crate::recovery::damage::{self, Service};
+use beam_remote::log::RemoteLog;
+use beam_wire::message::log::SCAN_FOUND_DAMAGE;
+use beam_wire::message::repairs::Action;
 use crate::consensus::group::Group;
 use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
@@ -45,6 +49,7 @@ pub(crate) struct Rejoin {
     pub leadership: Arc<Leadership>,
     pub disk: Arc<dyn Disk>,
     pub restart: watch::Sender<Option<String>>,
+    pub remote: RemoteLog,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,29 +65,48 @@ enum Step {
 impl Rejoin {
     /// Runs until the node must restart. `has_marker` says that its log was rebuilt, and it has not been a voter since.
     pub async fn run(self, mut has_marker: bool) {
+        let mut is_recorded = has_marker;
         while self.restart.borrow().is_none() {
             self.group.env.sleep(STEP_EVERY).await;
             let has_lost_data = self.network.witness().loss().is_some();
             let has_leader = self.group.is_leader() || self.leadership.silence() < SILENT_FOR;
-            let is_learning = self.is_in_read_region() && self.leadership.last_heard().is_some();
+            let is_learning = self.is_learner_for_good() && self.leadership.last_heard().is_some();
             let has_its_place = self.group.is_voter() || is_learning;
             if has_lost_data && self.group.is_leader() {
                 self.restart.send_replace(Some("to give up leadership, since it has lost data".into()));
             } else if has_lost_data || !has_leader || !has_its_place {
-                if let Err(e) = self.step(has_lost_data).await {
+                if let Err(e) = self.step(has_lost_data, &mut is_recorded).await {
                     tracing::info!("this node cannot rejoin the members yet: {e}");
                 }
             } else if std::mem::take(&mut has_marker) {
                 self.remove_marker().await;
+            } else if let Err(why) = self.repair_scanned_damage().await {
+                tracing::info!("this node cannot rebuild its log yet: {why}");
             }
         }
+    }
+
+    /// Whether this node is a learner, and not one that is replacing its former Raft id.
+    fn is_learner_for_good(&self) -> bool {
+        let own = info(&self.group, &self.store);
+        let mut ids = own.members.iter().filter(|member| member.node == own.node).map(|member| member.raft_id);
+        ids.next() == Some(own.raft_id) && ids.next().is_none()
+    }
+
+    async fn repair_scanned_damage(&self) -> Result<(), String> {
+        let Some(found) = self.store.scan_warning().filter(|text| text.starts_with(SCAN_FOUND_DAMAGE)) else { return Ok(()) };
+        let Group { env, options, .. } = &self.group;
+        damage::permit_rebuild(env, &self.remote, &options.node, Service::InService, &found).await?;
+        reached(Branch::DamagedLogRebuilt);
+        self.archive("damaged").await.map_err(|error| error.message)
     }
 
     fn is_in_read_region(&self) -> bool {
         self.group.options.layout().read_regions.contains(&self.group.options.datacenter)
     }
 
-    async fn step(&self, has_lost_data: bool) -> Result<(), CallError> {
+    /// `is_recorded` says that the rebuild of which this is a step has been permitted.
+    async fn step(&self, has_lost_data: bool, is_recorded: &mut bool) -> Result<(), CallError> {
         // Read first: a leader that has sent entries to this node lists it in any later answer.
         let own = info(&self.group, &self.store);
         let ask = |node: Name| async move { self.network.ask(&node, &LogInfo, ANSWER_WITHIN).await };
@@ -91,19 +115,31 @@ impl Rejoin {
         let leaders = others.iter().filter(|info| info.leader.as_ref() == Some(&info.node));
         let Some(leader) = leaders.max_by_key(|info| (info.epoch, info.term)) else { return Ok(()) };
         let in_read_region = || decide_in_read_region(&own, leader).filter(|_| self.is_in_read_region());
-        let Some(step) = decide(&own, has_lost_data, leader).or_else(in_read_region) else { return Ok(()) };
+        let is_spare = self.group.options.layout().spares.contains(&own.node);
+        let as_spare = || decide_as_spare(&own, leader).filter(|_| is_spare);
+        let Some(step) = decide(&own, has_lost_data, leader).or_else(in_read_region).or_else(as_spare) else { return Ok(()) };
         // This node does not count for that quorum: it abstains, or has an id that is no voter's.
         let confirm = LogTail { linearizable: true, forwarded: true };
         self.network.ask(&leader.node, &confirm, ANSWER_WITHIN).await?;
+        let reason = match step {
+            Step::Archive => Some("its disk has an older copy of the log"),
+            Step::Replace => (!*is_recorded && own.last.is_none()).then_some("its disk is empty"),
+            Step::Add => None,
+        };
+        if let Some(reason) = reason {
+            let permitted = self.remote.begin_repair(&own.node, Action::RebuildLog, reason).await;
+            permitted.map_err(|withheld| CallError::elsewhere(Code::Unavailable, withheld.to_string()))?;
+            *is_recorded = true;
+        }
         match step {
-            Step::Archive => self.archive().await,
+            Step::Archive => self.archive("outdated").await,
             Step::Replace => self.replace(&leader.node, &others).await,
             Step::Add => self.add(&leader.node).await,
         }
     }
 
     /// Leaves the marker of a rebuild, which the next start completes.
-    async fn archive(&self) -> Result<(), CallError> {
+    async fn archive(&self, adjective: &str) -> Result<(), CallError> {
         let former =
             FormerIdentity { raft_id: Some(self.store.raft_id()), cluster: Some(self.store.cluster().clone()) };
         let (disk, marker) = (self.disk.clone(), RejoinMarker::RemovingOldLog(former));
@@ -111,7 +147,7 @@ impl Rejoin {
         let written = self.group.env.blocking(move || rejoin_marker::write(&*disk, &marker)).await;
         written.map_err(|e| failed(e.to_string()))?;
         self.disk.settled().await.map_err(|e| failed(e.to_string()))?;
-        self.restart.send_replace(Some("to archive its outdated log, and to rejoin under a new Raft id".into()));
+        self.restart.send_replace(Some(format!("to archive its {adjective} log, and to rejoin under a new Raft id")));
         Ok(())
     }
 
@@ -178,6 +214,11 @@ fn decide_in_read_region(own: &LogInfoReply, leader: &LogInfoReply) -> Option<St
     if own.epoch.is_some() && own.epoch != leader.epoch {
         return (own.epoch < leader.epoch).then_some(Step::Archive);
     }
+    decide_as_spare(own, leader)
+}
+
+/// A node with a log that the members do not list was removed by an operator.
+fn decide_as_spare(own: &LogInfoReply, leader: &LogInfoReply) -> Option<Step> {
     let is_listed = leader.members.iter().any(|member| member.node == own.node);
     (own.last.is_none() && !is_listed).then_some(Step::Add)
 }

@@ -4,6 +4,9 @@
 //! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is interrupted, run it
 //! again: the new plan contains what is left to do.
 
+use crate::types::LogNode;
+use beam_wire::message::log::Member;
+use beam_wire::topology::LiveTopology;
 use crate::recovery::logs::LEADER_SILENT_MS;
 use crate::recovery::plan::Plan;
 use crate::recovery::survey::{LogNodeState, Survey, ViewData};
@@ -185,13 +188,36 @@ pub async fn add_voters(
         }
         report(Step::Added { node: joining.node.clone() });
     }
-    let nodes: Vec<Name> = plan.joining.iter().map(|joining| joining.node.clone()).collect();
+    let members = log.info(&plan.founder, env.now() + patience).await?.members;
+    let nodes = without_spares(&plan.joining, &members, log.network().1.topology());
+    if nodes.is_empty() {
+        return Ok(());
+    }
     let refused = change(env, &log, &Change::Promote { nodes: nodes.clone() }, patience, &mut report).await?;
     report(match refused {
         None => Step::Promoted { nodes },
         Some(why) => Step::NotPromoted { nodes, why },
     });
     Ok(())
+}
+
+/// The joining nodes that get a vote. A datacenter with spares gets only as many voters as it had at first.
+fn without_spares(joining: &[LogNode], members: &[Member], topology: Option<LiveTopology>) -> Vec<Name> {
+    let mut voters = Vec::from_iter(members.iter().filter(|member| member.voter).map(|member| &member.datacenter));
+    let places = |datacenter: &Name| {
+        let (topology, additions) = topology.as_ref().map(|topology| (topology.get(), topology.additions()))?;
+        let log_nodes = topology.voters().filter(|node| node.datacenter == *datacenter).count();
+        let spares = additions.log_spares_in(&topology, datacenter);
+        (spares > 0).then(|| log_nodes.saturating_sub(spares))
+    };
+    let mut promoted = Vec::new();
+    for LogNode { node, datacenter } in joining {
+        if places(datacenter).is_none_or(|places| voters.iter().filter(|at| **at == datacenter).count() < places) {
+            voters.push(datacenter);
+            promoted.push(node.clone());
+        }
+    }
+    promoted
 }
 
 /// Changes the members. Returns why the change is unsafe, if it is: then nothing was changed.

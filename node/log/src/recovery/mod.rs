@@ -19,6 +19,7 @@
 
 pub mod conduct;
 mod copies;
+pub mod damage;
 pub(crate) mod logs;
 pub mod new_epoch;
 pub(crate) mod pending_order;

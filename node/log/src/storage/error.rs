@@ -5,6 +5,11 @@ use beam_wire::ids::Name;
 use beam_wire::message::log::DAMAGED_LOG;
 use std::io;
 
+/// The remedy for damaged files.
+pub(crate) const REBUILDS_ITSELF: &str = "This node sets its files aside and copies the log by itself while the other voters are a \
+    sound majority, as `beam log rebuild --data DIR` does on a stopped node (`beam log verify` lists all damage). Otherwise see \
+    \"A log node reports damage\" in docs/recover/recovery.md";
+
 /// Why a log does not open, or can no longer be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -19,9 +24,7 @@ pub enum StoreError {
     #[error("the log was closed while its disk was full ({space}): pending writes were dropped")]
     Full { space: DiskSpace },
     #[error(
-        "{file}: {why}. {DAMAGED_LOG}. If the other voters are a majority, stop this node, run \
-         `beam log rebuild --data DIR` on its machine, and start it again (`beam log verify` lists all damage). \
-         Otherwise see \"A log node reports damage\" in docs/recover/recovery.md"
+        "{file}: {why}. {DAMAGED_LOG}. {REBUILDS_ITSELF}"
     )]
     Corrupt { file: String, why: String },
     #[error("there is no log in this directory")]
@@ -31,8 +34,7 @@ pub enum StoreError {
     #[error("this log belongs to the cluster {found}, not to {wanted}")]
     OtherCluster { found: Name, wanted: Name },
     #[error(
-        "{file} exists, but the metadata file `meta` is missing: this log has lost data. Run `beam log rebuild`; the \
-         node then rejoins as a new member"
+        "{file} exists, but the metadata file `meta` is missing. {DAMAGED_LOG}. {REBUILDS_ITSELF}"
     )]
     NoMetadata { file: String },
 }
@@ -55,6 +57,11 @@ impl StoreError {
             _ => io::ErrorKind::Other,
         };
         io::Error::new(kind, self.to_string())
+    }
+
+    /// Whether the files are not what was written, so that only a rebuild helps.
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Corrupt { .. } | Self::NoMetadata { .. })
     }
 
     /// Whether the disk is full or has failed, and not the node's setup or the contents of its files.

@@ -1,5 +1,6 @@
 //! `beam topology add` and `remove`: change the datacenters of a topology file. Running nodes follow their copies of it.
 
+use beam_wire::topology::Additions;
 use super::init::machine;
 use super::report_written;
 use crate::cli::connect::topology_at;
@@ -85,7 +86,7 @@ fn rewrite(file: &Path, report: Report, change: impl FnOnce(&str) -> Result<Stri
     let copy = file.with_extension("toml.old");
     fs::copy(file, &copy).with_context(|| format!("cannot write {}", copy.display()))?;
     let topology = template::write(file, &changed)?;
-    for warning in topology.warnings() {
+    for warning in Additions::load(file)?.warnings(&topology) {
         eprintln!("warning: {warning}");
     }
     report_written(report, file, &topology);

@@ -4,7 +4,7 @@ use super::summary;
 use crate::cli::Output;
 use crate::cli::connect::topology_at;
 use anyhow::Result;
-use beam_wire::topology::{Address, Fault, Node, Topology, TopologyError};
+use beam_wire::topology::{Additions, Address, Fault, Node, Topology, TopologyError};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -17,7 +17,7 @@ pub fn run(file: &Path, output: Output) -> Result<()> {
 
 fn print_text(file: &Path) -> Result<()> {
     let topology = topology_at(file)?;
-    for warning in topology.warnings() {
+    for warning in Additions::load(file)?.warnings(&topology) {
         eprintln!("warning: {warning}");
     }
     println!("{}: {}", file.display(), summary(&topology));
@@ -33,12 +33,13 @@ fn print_json(file: &Path) -> Result<()> {
         Err(TopologyError::Unreadable { .. }) => return Ok(loaded.map(drop)?),
     };
     let topology = loaded.as_ref().ok();
+    let additions = Additions::load(file).unwrap_or_default();
     let document = json!({
         "version": 1,
         "file": file.display().to_string(),
         "valid": topology.is_some(),
         "errors": Vec::from_iter(faults.iter().map(fault)),
-        "warnings": topology.map(Topology::warnings).unwrap_or_default(),
+        "warnings": topology.map(|topology| additions.warnings(topology)).unwrap_or_default(),
         "cluster": topology.map(|topology| &topology.cluster),
         "datacenters": Vec::from_iter(topology.iter().flat_map(|topology| &topology.datacenters)),
         "nodes": Vec::from_iter(topology.iter().flat_map(|topology| &topology.nodes).map(node)),

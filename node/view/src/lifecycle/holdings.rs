@@ -5,6 +5,7 @@
 //! the views. It is written before a view drains, and after a new one has started. A directory that it does not list is
 //! left over from an interrupted change, and is removed at the next start.
 
+use crate::storage::identity::Identity;
 use crate::storage::{OpenError, write_durably};
 use beam_wire::message::view::{RANGES_MAX, Served};
 use beam_wire::{CallError, Code};
@@ -13,6 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 const FILE: &str = "holdings.json";
+const DAMAGED_FILE: &str = "holdings.damaged";
 /// The version of the file.
 const VERSION: u16 = 1;
 /// The maximum number of views per node. A repartition takes two, and three if another repartition replaces it
@@ -123,14 +125,35 @@ impl Holdings {
             let why = format!("{why}. Remove the whole directory: the node then rebuilds what its topology says");
             io(io::Error::new(io::ErrorKind::InvalidData, why))
         };
-        let holdings: Holdings = serde_json::from_slice(&text).map_err(|e| wrong(e.to_string()))?;
+        let holdings: Holdings = match serde_json::from_slice(&text) {
+            Ok(holdings) => holdings,
+            Err(why) => return Holdings::rebuild(directory, &why.to_string()).map(Some),
+        };
         if holdings.version != VERSION {
             return Err(wrong(format!(
                 "the file has version {}, and this program reads version {VERSION}",
                 holdings.version
             )));
         }
-        Ok(Some(holdings))
+        let on_disk = |view: &Holding| Identity::read(&Holdings::directory_of(directory, view.number)).ok()?.serves();
+        match holdings.views.iter().find(|view| on_disk(view).is_some_and(|serves| !serves.is_empty() && serves != view.serves)) {
+            Some(view) => Holdings::rebuild(directory, &format!("view {} holds other ranges", view.number)).map(Some),
+            None => Ok(Some(holdings)),
+        }
+    }
+
+    /// Replaces a damaged list by that of the views that are in the directory.
+    fn rebuild(directory: &Path, damage: &str) -> Result<Holdings, OpenError> {
+        let io = |why| OpenError::Io { directory: directory.to_owned(), why };
+        let mut holdings = Holdings::of_topology(Vec::new());
+        for number in holdings.unlisted(directory).map_err(io)? {
+            let serves = Identity::read(&Holdings::directory_of(directory, number)).map_err(io)?.serves();
+            holdings.views.extend(serves.map(|serves| Holding { number, serves, dropped: false }));
+            holdings.next = number + 1;
+        }
+        tracing::warn!("{FILE} is damaged ({damage}), and is written again from the views that are there");
+        std::fs::copy(directory.join(FILE), directory.join(DAMAGED_FILE)).map_err(io)?;
+        holdings.save(directory).map(|()| holdings)
     }
 
     /// Writes the list to disk, durably and atomically.
@@ -193,6 +216,13 @@ impl Holdings {
         }
         self.views[at].dropped = true;
         Ok(Some(number))
+    }
+
+    /// Marks the view of these ranges as dropped, even if it is the last one. Returns its number, if there is one.
+    pub fn give_up(&mut self, serves: &[Served]) -> Option<u64> {
+        let view = self.views.iter_mut().find(|view| view.serves == serves && !view.dropped)?;
+        view.dropped = true;
+        Some(view.number)
     }
 
     /// Removes a view from the list, after its data was removed.

@@ -1,5 +1,6 @@
 //! One view of a node: starts its tasks, and stops them.
 
+use crate::maintenance::compare::compare_regularly;
 use super::log_entries::{Follower, log_entries};
 use super::options::{ClusterContext, ViewOptions};
 use super::run::Lifecycle;
@@ -31,6 +32,7 @@ pub struct Instance {
     service: CurrentService,
     following: Mutex<Option<Task>>,
     _scanning: Option<Task>,
+    _comparing: Option<Task>,
     _pruning: Task,
     _merging: Task,
     _erasing: Task,
@@ -83,6 +85,9 @@ impl Instance {
                 "this view cannot note what it applies, so an entry that ends its process is not found: {why}"
             );
         }
+        let comparing = lifecycle.cluster.clone().map(|cluster| {
+            env.tasks().serve("view.compare", compare_regularly(env.clone(), cluster, status.clone(), service.clone()))
+        });
         let following = env.tasks().own::<ViewError>("view.follow", lifecycle.run_contained(data, log));
         let scanning = scan_every.map(|every| {
             let scanning = scan_regularly(env.clone(), every, status.clone(), service.clone());
@@ -99,6 +104,7 @@ impl Instance {
             service,
             following,
             _scanning: scanning,
+            _comparing: comparing,
             _pruning: pruning,
             _merging: merging,
             _erasing: erasing,

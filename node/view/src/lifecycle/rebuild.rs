@@ -4,6 +4,7 @@
 //! Views that were cut off from the log together also lag together. Each still answers for earlier versions, but none
 //! can replace another. So only those replicas count from whose position the log continues.
 
+use beam_wire::message::repairs::Action;
 use super::options::ClusterContext;
 use super::retained::RetainedLog;
 use crate::status::SharedStatus;
@@ -63,29 +64,37 @@ impl fmt::Display for Blocked {
     }
 }
 
-/// Waits until a log node has all entries from `from` on, or replicas can replace the view.
+/// Waits until a log node has all entries from `from` on, or replicas can replace the view, and until a rebuild is permitted.
 pub async fn wait_for_source(
     env: &Env,
     cluster: &ClusterContext,
     status: &SharedStatus,
     from: LogIndex,
     cause: RebuildCause,
+    reason: &str,
 ) -> RebuildSource {
     let views = cluster.views(env);
     // At first no view has reported its state yet.
     let mut report_at = env.now() + PAUSE;
     loop {
         let log = RetainedLog::ask(env, &cluster.log, status.epoch()).await;
-        if let Some(node) = log.node_with(from) {
+        let of_replicas = || can_replicas_replace(&views.table(), &cluster.node, status.serves(), &log);
+        let source = log.node_with(from).cloned().map(RebuildSource::Log).or_else(|| of_replicas().then_some(RebuildSource::Replicas));
+        if let Some(RebuildSource::Log(_)) = source {
             // If reading from that node fails, the view is back here at once. The pause prevents a busy loop.
             env.sleep(PAUSE).await;
-            return RebuildSource::Log(node.clone());
         }
-        if can_replicas_replace(&views.table(), &cluster.node, status.serves(), &log) {
-            return RebuildSource::Replicas;
-        }
+        let obstacle = match source {
+            // The view keeps its data.
+            Some(source @ RebuildSource::Log(_)) if cause == RebuildCause::LogTruncated => return source,
+            Some(source) => match cluster.log.begin_repair(&cluster.node, Action::RebuildView, reason).await {
+                Ok(()) => return source,
+                Err(withheld) => format!("this view is not rebuilt yet: {withheld}"),
+            },
+            None => Blocked { cause, from, log_begins: log.first }.to_string(),
+        };
         if env.now() >= report_at {
-            tracing::error!("{}", Blocked { cause, from, log_begins: log.first });
+            tracing::error!("{obstacle}");
             report_at = env.now() + REPORT_EVERY;
         }
         // Not on each change of the table: views report their state many times a second.

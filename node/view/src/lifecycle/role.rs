@@ -52,6 +52,8 @@ pub struct ViewRole {
     holdings: tokio::sync::Mutex<Holdings>,
     /// The views that run, by number.
     instances: Watched<Instances>,
+    /// The ranges that takeovers have assigned to this node in place of those of its topology.
+    assigned: Watched<Option<Vec<Served>>>,
     /// Why the list of views cannot be read. The node then has none.
     unreadable: Option<String>,
     measuring: Arc<tokio::sync::Mutex<()>>,
@@ -92,6 +94,7 @@ impl ViewRole {
             cluster,
             holdings: tokio::sync::Mutex::new(holdings.clone()),
             instances: Watched::default(),
+            assigned: Watched::default(),
             unreadable,
             measuring: Arc::default(),
         });
@@ -107,7 +110,7 @@ impl ViewRole {
         for holding in holdings.views.into_iter().filter(|view| !view.dropped) {
             role.start_view(holding.number, holding.serves).await?;
         }
-        if role.serves() != role.planned() && !is_spare {
+        if role.serves() != role.planned() && !is_spare && !role.is_free() {
             tracing::warn!(
                 "this node holds other ranges than its topology says, because an operator changed them: \
                  `beam views list` shows both"
@@ -188,8 +191,16 @@ impl ViewRole {
         self.unreadable.is_none() && self.instances.read(Instances::is_empty)
     }
 
-    /// The ranges that its topology assigns to it now.
+    /// Sets the ranges that it should hold after takeovers; none if those of its topology count.
+    pub fn assign(&self, serves: Option<Vec<Served>>) {
+        self.assigned.update(|assigned| *assigned = serves);
+    }
+
+    /// The ranges that it should hold now.
     fn planned(&self) -> Vec<Served> {
+        if let Some(assigned) = self.assigned.read(Option::clone) {
+            return sorted(assigned);
+        }
         let topology = self.cluster.directory.topology().map(|topology| topology.get());
         let node = topology.as_ref().and_then(|topology| topology.node(&self.cluster.node));
         sorted(node.map_or(&self.options.serves, |node| &node.serves).clone())
@@ -295,12 +306,27 @@ impl ViewRole {
 
     /// Drains the view that holds exactly these ranges, and removes it later.
     async fn drop(self: &Arc<Self>, serves: Vec<Served>) -> Result<(), CallError> {
-        let mut holdings = self.holdings.lock().await;
-        let mut next = holdings.clone();
         // A view whose disk is full also serves, though it reports that it drains: dropping another view makes space.
         let is_serving =
             |number| self.instances().get(&number).is_some_and(|i| i.shared_status().state() == ViewState::Serving);
-        let Some(number) = next.drop(serves, is_serving)? else { return Ok(()) };
+        self.remove_view(|holdings| Ok(holdings.drop(serves, is_serving)?)).await
+    }
+
+    /// As a drop, but also of the last view: the node is then free. Other nodes must have these ranges.
+    ///
+    /// # Errors
+    /// If its disk fails.
+    pub async fn give_up(self: &Arc<Self>, serves: Vec<Served>) -> Result<(), CallError> {
+        self.remove_view(|holdings| Ok(holdings.give_up(&serves))).await
+    }
+
+    async fn remove_view(
+        self: &Arc<Self>,
+        choose: impl FnOnce(&mut Holdings) -> Result<Option<u64>, CallError>,
+    ) -> Result<(), CallError> {
+        let mut holdings = self.holdings.lock().await;
+        let mut next = holdings.clone();
+        let Some(number) = choose(&mut next)? else { return Ok(()) };
         next.save(&self.options.directory).map_err(|error| cannot_change(error.into()))?;
         *holdings = next;
         let Some(instance) = self.instances().get(&number).cloned() else { return Ok(()) };

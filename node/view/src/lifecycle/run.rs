@@ -116,6 +116,7 @@ impl Lifecycle {
                 Data::Damaged(why) => {
                     let scan = check.lock().expect("no holder panics").take_scan();
                     must_copy = self.wait_for_rebuild(why, scan).await == RebuildSource::Replicas;
+                    self.keep_damaged_files().await?;
                     data = Data::Missing(self.discard_data().await?);
                     continue;
                 }
@@ -156,11 +157,12 @@ impl Lifecycle {
         let cluster = self.cluster.as_ref().expect("checked by the caller");
         // The view restarts from its checkpoint, which may be older than what it has applied.
         let from = checkpoint_of(&store)?.next();
+        let reason = format!("the log no longer has entry {from}");
         let found = tokio::select! {
             biased;
             why = self.status.failed() => return Err(ViewError::Reported(why)),
             recovered = self.until_recovered(&store) => recovered.map(|()| None)?,
-            found = wait_for_source(&self.env, cluster, &self.status, from, RebuildCause::LogTruncated) => Some(found),
+            found = wait_for_source(&self.env, cluster, &self.status, from, RebuildCause::LogTruncated, &reason) => Some(found),
         };
         match found {
             None => self.realign(store, why).await,
@@ -189,12 +191,26 @@ impl Lifecycle {
         self.status.vitals().rebuilds += 1;
         tracing::error!("this view stops answering, to be rebuilt: {why}");
         self.service.replace(None);
+        let reason = why.to_string();
         self.status.set_damaged(why);
         let cluster = self.cluster.as_ref().expect("checked by the caller");
         if scan {
             compare::scan_replicas(&self.env, cluster).await;
         }
-        wait_for_source(&self.env, cluster, &self.status, LogIndex(1), RebuildCause::Damaged).await
+        wait_for_source(&self.env, cluster, &self.status, LogIndex(1), RebuildCause::Damaged, &reason).await
+    }
+
+    /// Sets the files aside for an operator, unless the disk has no room for two views.
+    async fn keep_damaged_files(&self) -> Result<(), OpenError> {
+        let give_up = self.env.now() + CLOSING_MAX;
+        loop {
+            let (directory, disks) = (self.options.directory.clone(), self.options.store.disks.clone());
+            match self.env.blocking(move || Store::keep_damaged(&directory, &*disks)).await {
+                // Calls that still read it end soon.
+                Err(OpenError::InUse { .. }) if self.env.now() < give_up => self.env.sleep(CLOSING_PAUSE).await,
+                kept => return kept,
+            }
+        }
     }
 
     /// Whether the store has no data yet, and there may be replicas to copy from.

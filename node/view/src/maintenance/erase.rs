@@ -56,7 +56,10 @@ async fn finish(service: &ViewService, erasures: Vec<LogIndex>) -> Result<(), Ca
     let oldest = given_up.iter().map(|(_, oldest)| *oldest).max().unwrap_or_default();
 
     let store = service.store.clone();
-    let noted = service.env.blocking(move || erasures.into_iter().try_for_each(|index| store.finish_erasure(index)));
+    let noted = service.env.blocking(move || {
+        store.remove_damaged()?;
+        erasures.into_iter().try_for_each(|index| store.finish_erasure(index))
+    });
     noted.await.map_err(|error| service.refuse(error.into()))?;
     tracing::info!("this view has erased what was deleted up to entry {oldest}");
     Ok(())

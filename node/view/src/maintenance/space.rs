@@ -67,6 +67,11 @@ async fn free(service: &ViewService) -> Result<(), StorageError> {
     let measured = service.clone();
     let due = move || {
         let room = measured.room().filter(|room| room.for_inserts() < room.reserve_bytes / SHORT_ONE_IN)?;
+        match measured.store.remove_damaged() {
+            Ok(true) => return None,
+            Ok(false) => {}
+            Err(why) => tracing::warn!("the damaged files of an earlier view cannot be removed: {why}"),
+        }
         Shortening::of(&measured.store.snapshot()).filter(|found| found.bytes >= room.reserve_bytes / WORTH_ONE_IN)
     };
     let Some(Shortening { bytes, of, .. }) = service.env.blocking(due).await else { return Ok(()) };

@@ -2,14 +2,17 @@
 //!
 //! ```text
 //! view.txt   which view this is: cluster, spaces, ranges
+//! view.copy  the same again
 //! view.lock  locked while the view is open
 //! segments/  the manifest, and the files that it names
 //! facts/     the rest of an earlier layout, until that is converted
 //! aside/     its old files, while it is rebuilt after a recovery
+//! damaged/   its old files, after they were found damaged
 //! ```
 //!
 //! `view.txt` is written last and removed first: without it, the other files are incomplete or discarded.
 
+use super::identity::Identity;
 use super::error::{OpenError, StorageError};
 use super::files::Files;
 use super::held::HeldRanges;
@@ -46,23 +49,13 @@ impl Store {
         fs::create_dir_all(directory).map_err(io)?;
         let locked = lock_directory(directory)?;
         super::aside::finish_moving(directory, &*options.disks).map_err(io)?;
-        let wanted = identity(LAYOUT, cluster, serves);
-        let found = match fs::read_to_string(directory.join(IDENTITY)) {
-            Ok(found) => Some(found),
-            Err(e) if e.kind() == io::ErrorKind::NotFound => None,
-            Err(e) => return Err(io(e)),
-        };
-        let (is_new, is_current) = (found.is_none(), found.as_ref() == Some(&wanted));
-        if let Some(found) =
-            found.filter(|found| (1..=LAYOUT).all(|layout| *found != identity(layout, cluster, serves)))
-        {
-            return Err(OpenError::OtherView { directory: directory.into(), found, wanted });
-        }
+        let identity = Identity::read(directory).map_err(io)?;
+        identity.check(directory, cluster, serves)?;
         let opened = || {
             let disk = options.disks.open(&directory.join(SEGMENTS))?;
             let files = Files::open(disk, Memory::new(options.cache_bytes), options.block_bytes)?;
             let store = Store::new(directory, HeldRanges::new(serves), options, files, locked);
-            store.load(is_new).map(|()| store)
+            store.load(identity.is_new()).map(|()| store)
         };
         let store = opened().map_err(|why| match why {
             StorageError::Io(why) if why.kind() == io::ErrorKind::ResourceBusy => {
@@ -71,9 +64,7 @@ impl Store {
             why => OpenError::Storage { directory: directory.into(), why },
         })?;
         // From here on, programs that know only earlier layouts refuse the directory.
-        if !is_current {
-            write_durably(directory, IDENTITY, &wanted).map_err(io)?;
-        }
+        identity.update(directory, cluster, serves).map_err(io)?;
         Ok(store)
     }
 
@@ -125,6 +116,7 @@ impl Store {
         let _locked = lock_directory(directory)?;
         Store::discard(directory)?;
         Store::remove_aside(directory)?;
+        super::damaged::remove_damaged(directory).map_err(io)?;
         let removed = match whole {
             true => fs::remove_dir_all(directory),
             false => [ENGINE, SEGMENTS].iter().try_for_each(|name| remove_if_present(&directory.join(name))),
@@ -150,15 +142,6 @@ pub(super) fn not_locked(directory: &Path, error: TryLockError) -> OpenError {
 
 pub(super) fn remove_if_present(directory: &Path) -> io::Result<()> {
     if directory.exists() { fs::remove_dir_all(directory) } else { Ok(()) }
-}
-
-/// The content of `view.txt`: readable by people, and compared byte by byte.
-fn identity(layout: u16, cluster: &Name, serves: &[Served]) -> String {
-    let mut text = format!("a view of Beam, layout {layout}\ncluster {cluster}\n");
-    for Served { space, range } in serves {
-        text += &format!("{space} {range}\n");
-    }
-    text
 }
 
 /// Writes a small file in a real directory, atomically and durably.

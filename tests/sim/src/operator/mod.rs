@@ -69,6 +69,7 @@ impl Operator {
             checks: Some(&checks),
             log: &[],
             vitals: &vitals,
+            repairs: &repairs,
             expiring: &expiring,
             configs: &[],
             quarantined: &quarantined,

@@ -171,6 +171,7 @@ impl Site {
             checks: Some(&checks),
             log: &[],
             vitals: &[],
+            repairs: &Default::default(),
             expiring: &[],
             configs: &[],
             quarantined: &[],

@@ -138,6 +138,7 @@ impl Site {
             checks: Some(&checks),
             log: &[],
             vitals: &vitals,
+            repairs: &repairs,
             expiring: &expiring,
             configs: &configs,
             quarantined: &quarantined,

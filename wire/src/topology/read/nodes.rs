@@ -9,16 +9,17 @@ use crate::topology::fault::Faults;
 use crate::topology::table::{Located, Section, suggest};
 use crate::topology::{Address, Node};
 use crate::{InvalidPartitioning, Partitioning};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-pub(super) fn nodes(faults: &Faults<'_>, root: &mut Section<'_>, datacenters: &[Located<Name>]) -> Vec<Node> {
+pub(super) fn nodes(faults: &Faults<'_>, root: &mut Section<'_>, datacenters: &[Located<Name>], log_spares: &mut BTreeSet<Name>) -> Vec<Node> {
     let known: Vec<&Name> = datacenters.iter().map(|dc| &dc.value).collect();
     let mut nodes: Vec<Node> = Vec::new();
     let mut taken: BTreeMap<SocketAddr, Name> = BTreeMap::new();
+    let mut spares = Vec::new();
     for section in root.sections("node") {
-        let Some(node) = node(faults, section, &known) else { continue };
+        let Some(node) = node(faults, section, &known, &mut spares) else { continue };
         let Located { value: node, span } = node;
         if nodes.iter().any(|other| other.name == node.name) {
             faults.add(&span, format!("duplicate node {}", node.name));
@@ -27,6 +28,15 @@ pub(super) fn nodes(faults: &Faults<'_>, root: &mut Section<'_>, datacenters: &[
             faults.add(&span, format!("nodes {other} and {} have the same address {address}", node.name));
         } else {
             nodes.push(node);
+        }
+    }
+
+    log_spares.extend(spares.iter().map(|spare| spare.value.clone()));
+    let voters = Vec::from_iter(nodes.iter().filter(|node| node.has_role(Role::Log) && !log_spares.contains(&node.name)));
+    for Located { value: spare, span } in &spares {
+        let Some(Node { datacenter, .. }) = nodes.iter().find(|node| node.name == *spare) else { continue };
+        if voters.iter().all(|voter| voter.datacenter != *datacenter) {
+            faults.add(span, format!("`spare`: datacenter {datacenter} has no other log node that {spare} could replace"));
         }
     }
     nodes
@@ -50,8 +60,8 @@ fn ranges(faults: &Faults<'_>, partitions: Option<Located<Vec<Located<Partition>
     ranges
 }
 
-/// The node, with the position of its name.
-fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name]) -> Option<Located<Node>> {
+/// The node, with the position of its name. A spare log node is also added to `log_spares`.
+fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name], log_spares: &mut Vec<Located<Name>>) -> Option<Located<Node>> {
     let name = section.required::<Name>("name");
     let datacenter = section.required::<Name>("datacenter");
     section.need("roles");
@@ -75,7 +85,14 @@ fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name]) -> Optio
     let what_views_hold =
         [("partition", partitions.as_ref().map(|p| &p.span)), ("spaces", spaces.as_ref().map(|s| &s.span))];
     if !roles.contains(&Role::View) {
-        for (key, span) in what_views_hold.into_iter().chain([("spare", spare.as_ref().map(|s| &s.span))]) {
+        match (&spare, &name) {
+            (Some(spare), _) if !roles.contains(&Role::Log) => {
+                faults.add(&spare.span, "`spare` is only valid for views and log nodes: api nodes need none");
+            }
+            (Some(spare), Some(name)) => log_spares.push(Located { value: name.value.clone(), span: spare.span.clone() }),
+            _ => {}
+        }
+        for (key, span) in what_views_hold {
             if let Some(span) = span {
                 faults.add(
                     span,

@@ -9,6 +9,7 @@ import { byId, html, refresh } from "./dom.js";
 import { Feed } from "./feed.js";
 import { findingsView } from "./findings.js";
 import { Rates } from "./rates.js";
+import { repairsView } from "./repairs.js";
 import { roundTripsView } from "./round-trips.js";
 import { stored } from "./storage.js";
 import { setTraffic } from "./traffic.js";
@@ -42,6 +43,7 @@ export function clusterPage() {
     refresh(byId("round-trips"), roundTripsView(cluster.datacenters, activity.document?.links ?? []));
     refresh(byId("findings-title"), "Findings", cluster.findings.length > 0 && ` (${cluster.findings.length})`);
     refresh(byId("findings"), findingsView(cluster, bringBack));
+    refresh(byId("repairs"), repairsView(status.document?.repairs));
     curves.draw(rates.samples, byId("span").value * 1000, Boolean(activity.staleness));
   }
 

@@ -45,7 +45,7 @@ export function describeCluster(status, activity, isStatusStale) {
   });
 
   let health = status?.health ?? "connecting";
-  if (health === "healthy" && down.length > 0) health = "degraded";
+  if (health === "healthy" && down.some(({ node }) => !status.replaced?.includes(node))) health = "degraded";
   if (isStatusStale) health = "stale";
   if (nodes.length > 0 && apiFindings(nodes)[0]?.severity === "unavailable") health = "unavailable";
   const figures = {

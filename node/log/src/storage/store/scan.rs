@@ -5,6 +5,7 @@
 //! What a scan finds is a warning. The role stays in service until a reader needs the damaged entries: otherwise a scan could take
 //! the majority from a log that works.
 
+use crate::storage::error::REBUILDS_ITSELF;
 use super::LogStore;
 use crate::storage::error::StoreError;
 use beam_wire::message::log::SCAN_FOUND_DAMAGE;
@@ -69,8 +70,7 @@ fn warning(error: StoreError) -> String {
     match error {
         StoreError::Corrupt { file, why } => format!(
             "{SCAN_FOUND_DAMAGE} in {file}: {why}. This node fails once it needs these entries, which may be at its \
-             next start. If the other voters are a majority and have no warning, stop it, run `beam log rebuild --data DIR` \
-             on its machine, and start it again. Otherwise see \"A log node reports damage\" in docs/recover/recovery.md"
+             next start. {REBUILDS_ITSELF}"
         ),
         error => format!("a scan cannot read the log: {error}. Check its disk"),
     }

@@ -79,6 +79,7 @@ impl Site {
             past: None,
             log: &[],
             vitals: &[],
+            repairs: &Default::default(),
             expiring: &[],
             configs: &[],
             quarantined: &[],

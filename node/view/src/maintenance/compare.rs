@@ -1,0 +1,70 @@
+//! Compares the checksums of a view with those of its replicas, on a schedule.
+//!
+//! Each view judges only itself. If most replicas agree and it differs, it stops answering and is rebuilt, as if it were damaged. Without
+//! a majority it goes on, and reports the difference. The checksums are kept up to date by every write, so a comparison reads no facts.
+
+use crate::error::ViewError;
+use crate::lifecycle::options::ClusterContext;
+use crate::serve::service::CurrentService;
+use crate::status::SharedStatus;
+use beam_control::verify::compare::{Finding, What};
+use beam_control::verify::verify;
+use beam_remote::copy::replicas;
+use beam_remote::view::View;
+use beam_wire::env::Env;
+use beam_wire::message::view::ViewState;
+use beam_wire::topology::Additions;
+use beam_wire::{LogIndex, Name};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long replicas may take to return their checksums.
+const COMPARE_WITHIN: Duration = Duration::from_secs(60);
+/// How often the interval is read again.
+const LOOK_EVERY: Duration = Duration::from_secs(5);
+
+/// Never returns.
+pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<SharedStatus>, current: CurrentService) {
+    let interval = || cluster.directory.topology().map_or_else(Additions::default, |topology| topology.additions()).compare_every;
+    // Replicas that have started together take different turns.
+    let share = 0.75 + env.random_below(250) as f64 / 1000.0;
+    let mut compared = env.now();
+    loop {
+        env.sleep(LOOK_EVERY).await;
+        let is_due = env.now() - compared >= interval().mul_f64(share);
+        // A fresh copy has a comparison of its own, which also suspects its source.
+        let is_settled = status.state() == ViewState::Serving && current.get().is_some_and(|service| !service.store.awaits_comparison());
+        if is_due && is_settled {
+            compare(&env, &cluster, &status).await;
+            compared = env.now();
+        }
+    }
+}
+
+async fn compare(env: &Env, cluster: &ClusterContext, status: &SharedStatus) {
+    let (views, rebuilds) = (cluster.views(env), status.vitals().rebuilds);
+    let report = verify(env, &views, false, env.now() + COMPARE_WITHIN).await;
+    if status.vitals().rebuilds != rebuilds {
+        return;
+    }
+
+    let is_own = |finding: &&Finding| matches!(finding.what, What::Live | What::Verdicts) && finding.between.contains(&cluster.node);
+    let findings = Vec::from_iter(report.findings.iter().filter(is_own));
+    let suspects = BTreeSet::from_iter(report.findings.iter().flat_map(|finding| &finding.wrong));
+    let trusted: Vec<View> = views.table().iter().filter(|view| !suspects.contains(&view.node)).cloned().collect();
+    let outvoted = findings.iter().find(|finding| finding.outvotes(&cluster.node, status.serves()));
+    // If all views of a range are outvoted in their verdicts, they are still its only copies.
+    if let Some(finding) = outvoted.filter(|_| replicas::can_bootstrap(&trusted, status.serves(), LogIndex(0))) {
+        status.vitals().differing.clear();
+        return status.fail(ViewError::Outvoted((*finding).clone()));
+    }
+
+    let undecided = findings.iter().filter(|finding| finding.wrong.is_empty() || finding.wrong.contains(&cluster.node));
+    let mut others = BTreeSet::<Name>::new();
+    for finding in undecided {
+        tracing::error!("this view differs from replicas, and a person must decide which is right: {finding}");
+        others.extend(finding.between.iter().filter(|node| **node != cluster.node).cloned());
+    }
+    status.vitals().differing = others.into_iter().collect();
+}

@@ -1,0 +1,42 @@
+//! `damaged/`: the files of a view that was rebuilt because they were damaged, or differed from its replicas. Beam never reads them.
+//!
+//! They stay until the next such rebuild or erase, or until the disk runs short.
+
+use super::Store;
+use super::error::OpenError;
+use super::open::{ENGINE, IDENTITY, SEGMENTS, lock_directory, remove_if_present};
+use super::options::Disks;
+use std::path::Path;
+use std::{fs, io};
+
+const DAMAGED: &str = "damaged";
+
+impl Store {
+    /// Moves the data of a directory there, unless more than half of the disk is in use. Refused while it is open.
+    pub fn keep_damaged(directory: &Path, disks: &dyn Disks) -> Result<(), OpenError> {
+        let _locked = lock_directory(directory)?;
+        let kept = directory.join(DAMAGED);
+        let keep = || {
+            remove_if_present(&kept)?;
+            if disks.space(directory).is_some_and(|space| space.free_bytes < space.total_bytes / 2) {
+                tracing::warn!("the damaged files of this view are deleted: the disk has no room to keep them");
+                return Ok(());
+            }
+            fs::create_dir(&kept)?;
+            // Without the first, a start discards the others.
+            [IDENTITY, ENGINE, SEGMENTS].iter().try_for_each(|name| disks.rename(&directory.join(name), &kept.join(name)))
+        };
+        keep().map_err(|why| OpenError::Io { directory: directory.into(), why })
+    }
+
+    /// Deletes those files. Returns whether there were any.
+    pub fn remove_damaged(&self) -> io::Result<bool> {
+        remove_damaged(&self.directory)
+    }
+}
+
+pub(super) fn remove_damaged(directory: &Path) -> io::Result<bool> {
+    let kept = directory.join(DAMAGED);
+    let exists = kept.exists();
+    remove_if_present(&kept).map(|()| exists)
+}
