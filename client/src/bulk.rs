@@ -178,6 +178,12 @@ impl BulkTransaction {
         self.commit_with(self.client.within(timeout), Some(condition)).await
     }
 
+    /// As [`BulkTransaction::commit_within`], for an admin who validates the stored data afterwards.
+    pub(crate) async fn commit_unvalidated(mut self, timeout: Duration) -> Result<Version, ClientError> {
+        self.client.skips_validation = true;
+        self.commit_within(timeout).await
+    }
+
     /// A transaction with the same id and the same facts, which are not sent again. At most one of the two is committed.
     pub(crate) async fn fork(&mut self) -> Result<BulkTransaction, ClientError> {
         if self.small.is_none() {

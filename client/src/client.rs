@@ -91,6 +91,8 @@ pub struct Client {
     pub(crate) is_loading: bool,
     /// Whether this client sends or commits parts without inserts, which api nodes admit also at a full disk.
     pub(crate) only_deletes: bool,
+    /// Whether its commits are those of a copy that is validated afterwards.
+    pub(crate) skips_validation: bool,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,
     /// The query or update that the calls of this clone belong to.
@@ -176,6 +178,7 @@ impl Client {
             calls_out: false,
             is_loading: false,
             only_deletes: false,
+            skips_validation: false,
             ends: None,
             request: None,
             user: None,

@@ -4,7 +4,8 @@
 //! the definitions of indexes are facts, so they need no step of their own.
 //!
 //! An api node validates a transaction with shapes in its memory. If it refuses a copy as too large for that, the same parts are
-//! committed without shapes: the old shapes are removed before, and the new ones are added afterwards, which validates the stored data.
+//! committed without validation, together with the shapes, which are then committed once more to validate the stored data. So the
+//! target has shapes at every version, whenever the copy ends.
 
 use crate::answer::Answer;
 use crate::bulk::BulkTransaction;
@@ -67,7 +68,7 @@ impl CopyOptions {
 pub struct Copied {
     /// The version of the copy's first transaction. It is `version`, unless the copy was too large to be validated in one transaction.
     pub first: Version,
-    /// The version from which the target has the whole copy.
+    /// The version from which the target has the whole copy, validated.
     pub version: Version,
     /// The number of facts, with those of settings and shapes.
     pub facts: u64,
@@ -81,7 +82,7 @@ impl Client {
     /// as a load. Its memory is bounded.
     ///
     /// The copy is one transaction, so readers see all of it or nothing, and [`Client::revert`] undoes it. Only if either database has
-    /// shapes, and the facts do not fit into the memory of a query, do the shapes change in transactions of their own: see
+    /// shapes, and the facts do not fit into the memory of a query, are they validated by a second transaction: see
     /// [`Copied::first`].
     ///
     /// ```no_run
@@ -256,54 +257,25 @@ impl Client {
         shapes: &ShapesChange,
         timeout: Duration,
     ) -> Result<(Version, Version), ClientError> {
-        let mut whole = data.fork().await?;
-        replace_shapes(&mut whole, &shapes.old, &shapes.new).await?;
+        replace_shapes(&mut data, &shapes.old, &shapes.new).await?;
         let is_validated = !shapes.old.is_empty() || !shapes.new.is_empty();
-        match whole.commit_within(timeout).await {
-            Err(error) if is_validated && matches!(error.code(), Some(Code::TooLarge | Code::QueryTooLarge)) => {
-                self.commit_in_steps(data, shapes, timeout).await
-            }
-            committed => committed.map(|version| (version, version)),
+        match data.fork().await?.commit_within(timeout).await {
+            Err(error) if is_validated && matches!(error.code(), Some(Code::TooLarge | Code::QueryTooLarge)) => {}
+            committed => return committed.map(|version| (version, version)),
         }
-    }
 
-    async fn commit_in_steps(
-        &self,
-        data: BulkTransaction,
-        ShapesChange { old, new }: &ShapesChange,
-        timeout: Duration,
-    ) -> Result<(Version, Version), ClientError> {
-        let removed = self.commit_shapes(old, &[], timeout).await?;
-        let filled = match data.commit_within(timeout).await {
-            Ok(version) => version,
-            Err(error @ ClientError::OutcomeUnknown { .. }) if removed.is_some() => {
-                return Err(with_consequence("the target has no shapes now, so repeat the copy", &error));
-            }
-            Err(error) => {
-                let left = format!("{error}. The target keeps its facts, but has no shapes now");
-                self.commit_shapes(&[], old, timeout).await.map_err(|cause| with_consequence(&left, &cause))?;
-                return Err(error);
-            }
+        let filled = data.commit_unvalidated(timeout).await?;
+        if shapes.new.is_empty() {
+            return Ok((filled, filled));
+        }
+        let validating = async {
+            let mut again = self.bulk().await?;
+            replace_shapes(&mut again, &[], &shapes.new).await?;
+            again.commit_within(timeout).await
         };
-        let added = self.commit_shapes(&[], new, timeout).await.map_err(|cause| {
-            with_consequence(&format!("the facts were copied at version {filled}, but the shapes were not"), &cause)
-        })?;
-        Ok((removed.unwrap_or(filled), added.unwrap_or(filled)))
-    }
-
-    /// None if there is nothing to commit.
-    async fn commit_shapes(
-        &self,
-        old: &[Quad],
-        new: &[Quad],
-        timeout: Duration,
-    ) -> Result<Option<Version>, ClientError> {
-        if old.is_empty() && new.is_empty() {
-            return Ok(None);
-        }
-        let mut transaction = self.bulk().await?;
-        replace_shapes(&mut transaction, old, new).await?;
-        transaction.commit_within(timeout).await.map(Some)
+        let left = format!("the facts and the shapes were copied at version {filled}, but their validation has failed");
+        let validated = validating.await.map_err(|cause| with_consequence(&left, &cause))?;
+        Ok((filled, validated))
     }
 }
 

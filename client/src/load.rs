@@ -228,9 +228,11 @@ impl Client {
                         let now = self.env().now();
                         bytes_in_flight -= bytes;
                         window.answered(ahead_bytes, now - at, HORIZON, now - began);
-                        if let Err(error) = self.still_has(loaded.version, version, options.patience).await {
+                        let known = file.map_or(loaded.version, |(load, _)| load.reached());
+                        if let Err(error) = self.still_has(known, version, options.patience).await {
                             return Err(LoadError::Write { loaded, error: Box::new(error) });
                         }
+                        file.inspect(|(load, _)| load.reach(version));
                         loaded.facts += facts;
                         loaded.transactions += 1;
                         loaded.version = loaded.version.max(Some(version));
@@ -278,6 +280,17 @@ impl Client {
                 checked.map(|()| loaded).map_err(|error| LoadError::Write { loaded, error: Box::new(error) })
             }
         }
+    }
+
+    /// Checks that the database has all that a load has committed so far.
+    ///
+    /// # Errors
+    /// [`ClientError::EpochChanged`] if a restore or a recovery has lost some of it; otherwise as [`Client::query_all`].
+    #[doc(hidden)]
+    pub async fn confirm_load(&self, load: &NamedLoad, patience: Duration) -> Result<(), ClientError> {
+        let deadline = self.env().now() + patience;
+        let latest = self.retry_until(deadline, async || self.version_of(Position::Latest).await).await?.version;
+        self.still_has(load.reached(), latest, patience).await
     }
 
     /// Why the log can't commit, if it can't: a linearizable read needs a majority, too.

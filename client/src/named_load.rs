@@ -3,6 +3,7 @@
 use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::reach::Changes;
+use beam_wire::Version;
 use beam_wire::command::Builder;
 use beam_wire::load::{LoadReceipt, SUBJECT};
 use beam_wire::message::Kind;
@@ -24,6 +25,8 @@ pub struct NamedLoad {
     receipts: Mutex<Vec<[Term; 3]>>,
     /// An interrupted load whose receipts may be there, too.
     resumed: Mutex<Option<LoadId>>,
+    /// A version that includes all of its transactions, of all files.
+    reached: Mutex<Option<Version>>,
 }
 
 impl NamedLoad {
@@ -36,6 +39,16 @@ impl NamedLoad {
     pub fn resume(&self, id: LoadId) {
         self.id.get_or_init(|| Some(id));
         *lock(&self.resumed) = Some(id);
+    }
+
+    /// Notes a version that has some of its facts, for [`Client::confirm_load`].
+    pub fn reach(&self, version: Version) {
+        let mut reached = lock(&self.reached);
+        *reached = Some(version).max(*reached);
+    }
+
+    pub(crate) fn reached(&self) -> Option<Version> {
+        *lock(&self.reached)
     }
 
     /// Its name. None before its first transaction, and if the api nodes are of a release that knows no loads.

@@ -1,6 +1,5 @@
 //! Queries, and the status of the cluster.
 
-use beam_wire::message::repairs::{ApiRepairs, Repairs};
 use crate::answer::{Answer, QueryResult};
 use crate::client::Client;
 use crate::error::ClientError;
@@ -14,6 +13,7 @@ use beam_wire::message::contain::{ApiQuarantine, Suspect};
 use beam_wire::message::health::{ApiHealth, ApiHealthReply};
 use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
 use beam_wire::message::query::QueryPlan;
+use beam_wire::message::repairs::{ApiRepairs, Repairs};
 use beam_wire::message::request::{ApiEvaluate, ApiPlan};
 use beam_wire::message::tagged::Encoded;
 use beam_wire::message::vitals::{ApiReady, ApiVitals, Vitals};

@@ -336,6 +336,7 @@ impl Client {
                 user: self.user.clone(),
                 is_user_admin: self.is_user_admin,
                 only_deletes: self.only_deletes,
+                skips_validation: self.skips_validation,
             };
             let request = TransactRequest { command: command.clone(), wait: wait(), options };
             let request = InDatabase::new(database.clone(), request);

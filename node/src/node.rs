@@ -157,7 +157,9 @@ fn reset_key(env: &Env, path: &Path) -> Result<[u8; 64]> {
     let found = private::read(path).with_context(|| format!("can't read {}", path.display()))?;
     match found.map(<[u8; 64]>::try_from) {
         Some(Ok(key)) => return Ok(key),
-        Some(Err(bytes)) => tracing::warn!("{} has {} bytes instead of 64, and is replaced", path.display(), bytes.len()),
+        Some(Err(bytes)) => {
+            tracing::warn!("{} has {} bytes instead of 64, and is replaced", path.display(), bytes.len())
+        }
         None => {}
     }
     let key: [u8; 64] = env.random();

@@ -182,6 +182,9 @@ class Cluster:
         code = self.processes[name].wait(PATIENCE_SECONDS)
         expect(code == 0, f"{name} has stopped with exit code {code}")
 
+    def log_nodes(self) -> list[str]:
+        return [name for name in self.nodes if name.endswith("-log")]
+
     def check_serving(self, program: Path, datacenter: str) -> None:
         """With one replica in each datacenter a cluster is never HEALTHY, so this looks at each node."""
         status: Any = json.loads(self.run(program, "status", "--output", "json", "--datacenter", datacenter))
@@ -432,6 +435,18 @@ def check_data(clients: list[Client]) -> int:
     return len(acknowledged)
 
 
+def change_leaders(cluster: Cluster, traffic: Traffic, old: Path, new: Path) -> None:
+    """Each log node leads once by a transfer, is killed as the leader, and catches up."""
+    newest = cluster.run(new, "--version").split()[1]
+    for node in cluster.log_nodes():
+        cluster.run(new, "log", "lead", node, "--yes")
+        cluster.processes[node].kill()
+        cluster.processes[node].wait()
+        traffic.await_turn()
+        cluster.start_node(node, new if cluster.versions[node] == newest else old)
+        cluster.await_serving(new, "va")
+
+
 def upgrade(cluster: Cluster, traffic: Traffic, old: Path, new: Path) -> None:
     began = time.monotonic()
 
@@ -462,6 +477,9 @@ def upgrade(cluster: Cluster, traffic: Traffic, old: Path, new: Path) -> None:
         cluster.start_node(node, new)
         cluster.await_serving(new, datacenter)
         traffic.await_turn()
+        if node.endswith("-log") and len({cluster.versions[log] for log in cluster.log_nodes()}) > 1:
+            begin("moving and killing the leader between old and new log nodes")
+            change_leaders(cluster, traffic, old, new)
 
     begin("upgrading the command format")
     if gains_databases:

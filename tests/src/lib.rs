@@ -66,6 +66,8 @@ pub struct SimCluster {
     pub room: Option<fn(&Path) -> u64>,
     /// Changes the options that nodes start with.
     pub adjust: fn(&mut NodeOptions),
+    /// The settings of the topology that [`Topology`] has no field for.
+    pub additions: topology::Additions,
     /// The backup that nodes start from.
     pub backup: Option<FromBackup>,
     /// The topologies that the directories of clients follow.
@@ -117,6 +119,7 @@ impl SimCluster {
             certs: None,
             room: None,
             adjust: |_| {},
+            additions: Default::default(),
             backup: None,
             of_clients: Vec::new(),
             numbered: Vec::new(),
@@ -196,9 +199,17 @@ impl SimCluster {
     pub async fn start_node(&mut self, name: &Name) -> Result<()> {
         let env = self.world.env(name.as_str());
         let options = self.node_options(name, &env)?;
-        let started = env.scope(Node::start(env.clone(), options)).await?;
+        let live = self.following(options.topology.clone());
+        let started = env.scope(Node::start_following(env.clone(), options, live)).await?;
         self.running.insert(name.clone(), started);
         Ok(())
+    }
+
+    /// A topology with the further settings of this cluster.
+    pub fn following(&self, topology: Arc<Topology>) -> LiveTopology {
+        let live = LiveTopology::new(topology);
+        live.set_additions(self.additions.clone());
+        live
     }
 
     /// What a node starts with. Its certificate is new, by the clock of `issuer`.
@@ -331,6 +342,7 @@ impl SimCluster {
         for (name, node) in &self.running {
             let reloaded = node.topology().get().reload(&self.topology, std::slice::from_ref(name))?;
             node.topology().set(reloaded.topology);
+            node.topology().set_additions(self.additions.clone());
         }
         Ok(())
     }
@@ -346,7 +358,7 @@ impl SimCluster {
 
     /// The topology for a client, which [`SimCluster::reload_topology`] changes.
     pub fn live_topology(&mut self) -> LiveTopology {
-        let topology = LiveTopology::new(self.topology.clone());
+        let topology = self.following(self.topology.clone());
         self.of_clients.push(topology.clone());
         topology
     }

@@ -45,7 +45,8 @@ impl ViewDisks {
     /// The disks of all segments below a directory.
     pub fn below(&self, directory: &Path) -> Vec<SimDisk> {
         let state = self.state();
-        state.segments.iter().filter(|(path, _)| path.starts_with(directory)).map(|(_, disk)| disk.clone()).collect()
+        let is_in_use = |path: &Path| path.starts_with(directory) && path.iter().all(|part| part != "damaged");
+        state.segments.iter().filter(|(path, _)| is_in_use(path)).map(|(_, disk)| disk.clone()).collect()
     }
 
     /// Forgets everything below a directory. The caller removes the real files.

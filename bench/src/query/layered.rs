@@ -2,7 +2,6 @@
 //!
 //! No setting keeps a small view from merging. So both nodes run in this process, and one has a lower limit on merges.
 
-use beam_node::local::LocalOptions;
 use super::strained::time_all;
 use super::{Query, ask_all, geometric_mean};
 use crate::dataset::Dataset;
@@ -10,6 +9,7 @@ use crate::figures::Figures;
 use crate::loaded::load_file;
 use crate::way::Way;
 use anyhow::{Result, ensure};
+use beam_node::local::LocalOptions;
 use beam_node::local::wan::{Lab, Wan};
 use beam_node::local::{Local, node_directory};
 use beam_testbed::TopologyBuilder;
@@ -49,7 +49,14 @@ pub fn compare(dataset: &Dataset, queries: &[Query], figures: &mut Figures) -> R
 async fn start(dataset: &Dataset, directory: &Path, sizes: Sizes) -> Result<(Local, Way, Vec<u64>)> {
     let topology = TopologyBuilder::new(&["a"]).node("all", "a", &Role::ALL).build_on_loopback()?;
     let wan = Wan::new(Lab::None, &topology)?;
-    let local = Local::start_with(topology.clone(), directory, topology.dns.servers[0], wan, LocalOptions { sizes, ..LocalOptions::default() }).await?;
+    let local = Local::start_with(
+        topology.clone(),
+        directory,
+        topology.dns.servers[0],
+        wan,
+        LocalOptions { sizes, ..LocalOptions::default() },
+    )
+    .await?;
     let client = local.connect(&topology.datacenters[0], &topology.datacenters).await?;
     load_file(&client, &dataset.file()).await?;
 

@@ -1,6 +1,5 @@
 //! Reads requests, calls what answers them, and writes the replies.
 
-use beam_wire::message::repairs::ApiRepairs;
 use crate::ApiRole;
 use crate::database::{Database, Wanted};
 use crate::open::Transactions;
@@ -25,6 +24,7 @@ use beam_wire::message::log::Place;
 use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
+use beam_wire::message::repairs::ApiRepairs;
 use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };

@@ -4,16 +4,16 @@
 mod health;
 mod metrics;
 
-use beam_wire::Timestamp;
-use beam_wire::message::repairs::Repairs;
 use crate::admit::{Admission, Limit};
 use crate::version::Versions;
 use beam_fanout::Fanout;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
+use beam_wire::Timestamp;
 use beam_wire::env::Env;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, NodeStatus};
 use beam_wire::message::log::LogInfoReply;
+use beam_wire::message::repairs::Repairs;
 use beam_wire::message::view::ViewStatusReply;
 use beam_wire::quic::{Directory, NodeAddress, Peers};
 use beam_wire::{CallError, Code, Name, Role};

@@ -13,14 +13,18 @@ pub fn sentence(Record { node, action, reason, outcome, .. }: &Record) -> String
         Action::RebuildLog => format!("rebuild the log of {node}"),
         Action::RebuildView => format!("rebuild the view of {node}"),
         Action::ReplaceVoter { spare } => format!("replace voter {node} by spare {spare}"),
-        Action::ReplaceView { spare, serves } => format!("replace view {node} by spare {spare}, for partition {}", describe(serves)),
+        Action::ReplaceView { spare, serves } => {
+            format!("replace view {node} by spare {spare}, for partition {}", describe(serves))
+        }
         Action::BecomeSpare => format!("make {node} a spare"),
         Action::MoveLeader { to } => format!("move the leader from {node} to {to}"),
     };
     let (times, within) = action.limit();
     match outcome {
         Outcome::Begun => format!("{what}: {reason}"),
-        Outcome::GivenUp => format!("Beam does not {what} again, after {times} times within {}: {reason}", display_duration(within)),
+        Outcome::GivenUp => {
+            format!("Beam does not {what} again, after {times} times within {}: {reason}", display_duration(within))
+        }
     }
 }
 

@@ -1,6 +1,5 @@
 //! The state of the whole cluster, for Prometheus and the cluster page.
 
-use beam_wire::message::repairs::Repairs;
 use crate::access::Caller;
 use crate::http::body::Response;
 use crate::http::encoding::Coding;
@@ -19,6 +18,7 @@ use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
 use beam_wire::message::config::ConfigReport;
 use beam_wire::message::metrics::{ApiMetricsReply, Histogram};
+use beam_wire::message::repairs::Repairs;
 use beam_wire::message::vitals::Vitals;
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Name, Position};

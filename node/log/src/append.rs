@@ -14,11 +14,11 @@ mod propose;
 pub(crate) mod queue;
 mod stragglers;
 
-use crate::consensus::demand::Requests;
 use super::backups::KnownBackups;
 use super::error::{LogCallError, stopped};
 use super::readiness::Readiness;
 use super::time::Clocks;
+use crate::consensus::demand::Requests;
 use crate::consensus::full_disks::FullDisks;
 use crate::consensus::group::{Group, Leader, names};
 use crate::consensus::leadership::Leadership;

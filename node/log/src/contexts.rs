@@ -1,9 +1,5 @@
 //! The parts of a running log node, and which of them each task and call gets.
 
-use super::repairs::KnownRepairs;
-use crate::consensus::demand::{Demands, Requests};
-use crate::membership::spares::Spares;
-use beam_remote::log::RemoteLog;
 use super::append::Appends;
 use super::append::backlog::Backlog;
 use super::append::queue::Queue;
@@ -14,12 +10,14 @@ use super::identity::Identity;
 use super::outage::Outage;
 use super::place::Places;
 use super::readiness::Readiness;
+use super::repairs::KnownRepairs;
 use super::status::Status;
 use super::tail::Tail;
 use super::time::Clocks;
 use super::truncate::Truncation;
 use crate::consensus::bootstrap::Bootstrapper;
 use crate::consensus::commits::Commits;
+use crate::consensus::demand::{Demands, Requests};
 use crate::consensus::full_disks::FullDisks;
 use crate::consensus::group::Group;
 use crate::consensus::heartbeat::Keepalives;
@@ -34,8 +32,10 @@ use crate::consensus::transfer::Transfers;
 use crate::consensus::tuning::{TimerWarnings, Tuning};
 use crate::membership::change::Changes;
 use crate::membership::rejoin::Rejoin;
+use crate::membership::spares::Spares;
 use crate::types::WatchSender;
 use beam_disk::Disk;
+use beam_remote::log::RemoteLog;
 use beam_remote::log::pipeline::Class;
 use beam_wire::env::Task;
 use std::sync::{Arc, Mutex};

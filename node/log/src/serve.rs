@@ -1,6 +1,5 @@
 //! Dispatches each call to the module that answers it.
 
-use beam_wire::message::repairs::LogRepairs;
 use super::contexts::Log;
 use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
@@ -9,6 +8,7 @@ use beam_remote::log::pipeline::Class;
 use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
+use beam_wire::message::repairs::LogRepairs;
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
 use openraft::async_runtime::WatchSender;

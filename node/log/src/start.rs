@@ -1,18 +1,17 @@
 //! The start of a log node: it opens the store, starts openraft, and starts the tasks around it, each with what it needs.
 
-use super::repairs::KnownRepairs;
-use crate::consensus::demand;
-use beam_remote::log::RemoteLog;
 use super::append::{self, backlog::Backlog, queue::Queue};
 use super::backups::{KnownBackups, fence};
 use super::contexts::Log;
 use super::identity::{self, Identity};
 use super::outage::{Outage, out_of_service};
 use super::readiness::Readiness;
+use super::repairs::KnownRepairs;
 use super::time::read_clocks;
 use crate::consensus::bootstrap::Bootstrap;
 use crate::consensus::commits;
 use crate::consensus::commits::Commits;
+use crate::consensus::demand;
 use crate::consensus::full_disks;
 use crate::consensus::full_disks::FullDisks;
 use crate::consensus::group::{Group, names};
@@ -42,6 +41,7 @@ use crate::storage::rejoin_marker::RejoinMarker;
 use crate::storage::store::LogStore;
 use crate::types::{LogId, LogNode, LogTypes, Watch};
 use beam_disk::Disk;
+use beam_remote::log::RemoteLog;
 use beam_remote::log::pipeline::Class;
 use beam_wire::env::Env;
 use beam_wire::error::CallError;

@@ -1,6 +1,5 @@
 //! How commands connect to a cluster: topology, certificate, and the client SDK.
 
-use beam_wire::topology::Additions;
 use super::logging::note;
 use super::signals::StopSignals;
 use crate::local::{DATA, lock};
@@ -13,6 +12,7 @@ use beam_wire::env::dns::Resolver;
 use beam_wire::message::Kind;
 use beam_wire::message::allow::may;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers, Tls};
+use beam_wire::topology::Additions;
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{CallError, Code, Identity, Name, Role};
 use futures::FutureExt;

@@ -123,6 +123,8 @@ enum Command {
     },
     /// At an old site, print the changes that its successor lacks, for `beam patch`
     Diverged(super::diverged::Args),
+    /// At the successor, apply what `diverged --into` has saved of all databases
+    Apply(super::diverged::apply::Args),
     /// Create a key that encrypts a continuous backup
     Key {
         /// The new file
@@ -174,6 +176,7 @@ pub fn run(args: Args) -> Result<()> {
                 prune(&bucket.open_to_change(&url)?, keep, &discard_epoch, plan, report).await
             }
             Command::Forget { url, report, connection } => forget(&Bucket::url_of(&url)?, report, &connection).await,
+            Command::Apply(args) => super::diverged::apply::run(args).await,
             Command::Diverged(args) => super::diverged::run(args).await,
             Command::Key { file, report } => {
                 Keys::create(&offline()?, &file)?;

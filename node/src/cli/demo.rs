@@ -21,6 +21,9 @@ pub struct Args {
     /// Show three disasters: a datacenter is lost, DROP ALL is undone, and all datacenters are lost and restored
     #[arg(long)]
     disasters: bool,
+    /// Show how a spare replaces the dead machine of a voter, without an operator
+    #[arg(long, conflicts_with = "disasters")]
+    spare: bool,
     /// Print the result as one JSON document; the tour goes to stderr
     #[arg(long)]
     json: bool,
@@ -41,8 +44,11 @@ pub fn run(args: Args) -> Result<()> {
         // A signal must not end the process before the directory is deleted.
         let mut signals = StopSignals::listen()?;
         let tour = async {
-            if args.disasters {
-                let (report, cluster) = Box::pin(disasters::run(options, home.path())).await?;
+            if args.disasters || args.spare {
+                let (report, cluster) = match args.spare {
+                    true => Box::pin(demo::spare::run(options, home.path())).await?,
+                    false => Box::pin(disasters::run(options, home.path())).await?,
+                };
                 print_disasters(&report, &args)?;
                 return Ok((report.disasters.iter().map(|disaster| disaster.facts_lost).sum(), cluster));
             }
@@ -81,6 +87,7 @@ fn print(report: &Report, args: &Args) -> Result<()> {
                 "\nWhat to try next:\n  \
                  beam demo --keep      the same, and then explore the cluster in your browser\n  \
                  beam demo --disasters undo DROP ALL, and restore after losing all datacenters\n  \
+                 beam demo --spare     a spare replaces a dead voter\n  \
                  beam serve FILE.ttl   in an empty directory: a database for your own data"
             );
         }

@@ -1,7 +1,5 @@
 //! `beam dev`: every node of topology.toml as tasks of one process, until Ctrl-C.
 
-use crate::local::LocalOptions;
-use beam_wire::topology::Additions;
 use super::connect::topology_at;
 use super::local::{LocalGateway, serve, suggest_commands};
 use super::logging::note;
@@ -9,10 +7,12 @@ use super::plural::count;
 use super::signals::StopSignals;
 use super::threads::Process;
 use super::with_port_hint;
+use crate::local::LocalOptions;
 use crate::local::lock::Lock;
 use crate::local::wan::{Lab, Wan};
 use crate::local::{DATA, Local, template};
 use anyhow::{Result, ensure};
+use beam_wire::topology::Additions;
 use beam_wire::topology::Topology;
 use std::path::{Path, PathBuf};
 

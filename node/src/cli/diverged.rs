@@ -1,8 +1,11 @@
 //! `beam backup diverged`: writes the changes that only an old site has, as a patch for its successor.
 //!
 //! The *fork* is the newest version that both sites have. The epochs of the log and of the backup show where it is, and
-//! the views of the old site know what has changed since. A patch is for one database, so the command names the others
-//! that have diverged.
+//! the views of the old site know what has changed since. A patch is for one database. With `--into`, the command [saves](saved) those of all
+//! databases, which `beam backup apply` takes to the successor.
+
+pub mod apply;
+mod saved;
 
 use super::bucket::BucketArgs;
 use super::connect::{Connection, topology_at};
@@ -13,6 +16,7 @@ use super::plural::count;
 use super::verify::open_views;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_backup::continuous::catalog::Catalog;
+use beam_client::DatabaseName;
 use beam_client::{Client, ClientError, FactChange, SETTINGS_GRAPH, Subset, When};
 use beam_fanout::Fanout;
 use beam_rdf::write::patch::PatchWriter;
@@ -24,7 +28,10 @@ use beam_wire::message::database::Databases;
 use beam_wire::message::log::{EpochStart, LogProve, shared_up_to};
 use beam_wire::message::ownership::RefusalKind;
 use beam_wire::{Code, Epoch, LogIndex, Term, Version};
+use saved::{Change, Fate};
+use std::fmt;
 use std::io::{BufWriter, Write};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// How long a log node may take to answer. Some nodes of an old site may never return.
@@ -37,6 +44,9 @@ pub struct Args {
     /// The last version that both sites have, such as 1.4711, if the backup cannot show it
     #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with = "url")]
     since: Option<When>,
+    /// Save the changes of all databases in this new directory, for `beam backup apply`
+    #[arg(long, value_name = "DIR")]
+    into: Option<PathBuf>,
     #[command(flatten)]
     bucket: BucketArgs,
     #[command(flatten)]
@@ -63,16 +73,27 @@ pub async fn run(args: Args) -> Result<()> {
         let is_ours = fork.index <= newest.index && shared_up_to(&epochs, fork.epoch) >= Some(fork.index);
         ensure!(is_ours, "this cluster has no version {fork}: `beam history` lists its versions, up to {newest}");
 
-        let (name, catalog) = (args.database.name(), catalog_at(client, newest).await?);
-        let database = catalog.find(&name, newest.index).ok_or_else(|| name.not_found())?;
-        write_patch(&client.database(name.as_str()).within(TIMEOUT), database.created, fork, newest).await?;
-
-        if !catalog.has_only_default() {
-            let (env, views) = open_views(&args.connection).await?;
-            let deadline = env.now() + args.connection.limit();
-            let databases = Fanout::new(env, views, true).databases(newest, None, deadline).await?;
-            notes(&databases, database, fork.index).iter().for_each(|note| eprintln!("warning: {note}"));
+        let catalog = catalog_at(client, newest).await?;
+        let written = match catalog.has_only_default() {
+            true => None,
+            false => {
+                let (env, views) = open_views(&args.connection).await?;
+                let deadline = env.now() + args.connection.limit();
+                Some(Fanout::new(env, views, true).databases(newest, None, deadline).await?.written)
+            }
+        };
+        let changes = saved::changes(catalog.all(), written.as_deref(), fork.index);
+        if let Some(directory) = &args.into {
+            return saved::save(client, directory, &changes, fork, newest).await;
         }
+
+        let name = args.database.name();
+        let database = catalog.find(&name, newest.index).ok_or_else(|| name.not_found())?;
+        notes(&changes, &name)
+            .for_each(|note| eprintln!("warning: {note}. `--into DIR` saves the changes of all databases"));
+        let out = BufWriter::new(std::io::stdout().lock());
+        let counts = write_patch(&client.database(name.as_str()), database.created, fork, newest, out).await;
+        eprintln!("after version {fork}, up to {newest}: {}", counts.map_err(|error| explain(error, fork))?);
         Ok(())
     };
     args.connection.with_client(export).await
@@ -125,53 +146,67 @@ fn fork_of(ours: &[EpochStart], theirs: &[EpochStart]) -> Version {
 }
 
 /// What has happened to databases after the fork that the patch of one database does not say.
-fn notes(Databases { catalog, written, .. }: &Databases, patched: &Database, fork: LogIndex) -> Vec<String> {
-    let mut notes = Vec::new();
-    for Database { id, name, created, dropped } in catalog.all() {
-        match (*created > fork, *dropped) {
-            (true, None) => notes.push(format!("`{name}` was created after the fork: create it at the successor")),
-            (false, Some(dropped)) if dropped > fork => notes.push(format!("`{name}` was dropped after the fork")),
-            _ => {}
-        }
-        let was_written = written.iter().any(|(of, last)| of == id && *last > fork.max(*created));
-        if was_written && dropped.is_none() && *id != patched.id {
-            notes.push(format!("`{name}` may have changes, too: write its patch with --database {name}"));
-        }
-    }
-    notes
+fn notes<'a>(changes: &'a [Change], patched: &'a DatabaseName) -> impl Iterator<Item = String> + 'a {
+    changes.iter().flat_map(move |Change { name, fate, .. }| {
+        let was_dropped = matches!(fate, Fate::Dropped | Fate::Replaced);
+        let was_created = matches!(fate, Fate::Created | Fate::Replaced);
+        let notes = [
+            was_dropped.then(|| format!("`{name}` was dropped after the fork")),
+            was_created.then(|| format!("`{name}` was created after the fork: create it at the successor")),
+            (*fate != Fate::Dropped && name != patched)
+                .then(|| format!("`{name}` may have changes, too: write its patch with --database {name}")),
+        ];
+        notes.into_iter().flatten()
+    })
 }
 
-/// Writes the changes of data, shapes and settings to stdout, of a database that was `created` at an index. After an error, the patch
-/// lacks its last row.
-async fn write_patch(client: &Client, created: LogIndex, fork: Version, newest: Version) -> Result<()> {
+/// The rows of a patch.
+#[derive(Clone, Copy, Default, PartialEq)]
+struct Counts {
+    inserts: u64,
+    deletes: u64,
+}
+
+impl fmt::Display for Counts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} and {}", count(self.inserts, "insert"), count(self.deletes, "delete"))
+    }
+}
+
+/// Writes the changes of data, shapes and settings, of a database that was `created` at an index. After an error, the patch lacks its
+/// last row.
+async fn write_patch(
+    client: &Client,
+    created: LogIndex,
+    fork: Version,
+    newest: Version,
+    mut out: impl Write,
+) -> Result<Counts> {
+    let client = client.within(TIMEOUT);
     let after = Version { index: fork.index.max(created), ..newest };
     let settings = Subset { graph: Some(Term::Iri(SETTINGS_GRAPH.into())), subject: None };
 
-    let mut out = BufWriter::new(std::io::stdout().lock());
     let mut patch = PatchWriter::default();
     patch.comment(format_args!(
         "The changes after version {fork}, up to version {newest}. `beam patch FILE` applies them."
     ));
     patch.begin();
-    let mut inserts = 0;
-    let mut deletes = 0;
+    let mut counts = Counts::default();
     for subset in [settings, Subset::default()] {
-        let mut difference = client.difference(after, newest, &subset).await.map_err(|error| explain(error, fork))?;
+        let mut difference = client.difference(after, newest, &subset).await?;
         while let Some(change) = difference.next().await? {
             if !is_receipt(&change) {
                 patch.row(&change);
                 out.write_all(patch.text.as_bytes())?;
                 patch.text.clear();
-                *if change.inserted { &mut inserts } else { &mut deletes } += 1;
+                *if change.inserted { &mut counts.inserts } else { &mut counts.deletes } += 1;
             }
         }
     }
     patch.commit();
     out.write_all(patch.text.as_bytes())?;
     out.flush()?;
-
-    eprintln!("after version {fork}, up to {newest}: {} and {}", count(inserts, "insert"), count(deletes, "delete"));
-    Ok(())
+    Ok(counts)
 }
 
 /// The receipt of an idempotency key stands for a commit of this site, which the successor's log does not have.
@@ -179,9 +214,13 @@ fn is_receipt(change: &FactChange) -> bool {
     Receipt::has_predicate(&change.fact[1]) && change.graph == Some(Receipt::graph())
 }
 
-fn explain(error: ClientError, fork: Version) -> anyhow::Error {
-    if error.code() != Some(Code::TooOld) {
-        return error.into();
+fn is_before_history(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<ClientError>().is_some_and(|error| error.code() == Some(Code::TooOld))
+}
+
+fn explain(error: anyhow::Error, fork: Version) -> anyhow::Error {
+    if !is_before_history(&error) {
+        return error;
     }
     anyhow!(
         "the sites have diverged after version {fork}, which the history of this site no longer has. Read that version \

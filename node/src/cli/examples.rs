@@ -101,6 +101,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("backup forget", "beam backup forget s3://backups/db"),
     ("backup diverged", "beam backup diverged > diverged.rdfp\nbeam backup diverged --since 1.4711"),
     ("backup key", "beam backup key bucket.key"),
+    ("backup apply", "beam backup apply diverged --plan\nbeam backup apply diverged"),
     ("verify-backup", "beam verify-backup s3://backups/db --key bucket.key"),
     ("restore", "beam restore /backup/db --name log-va --data /var/lib/beam --to 123456"),
     ("erase", "beam erase --plan\nbeam erase --yes"),

@@ -30,6 +30,7 @@ use beam_rdf::batch::{BatchError, Batches, batches};
 use beam_rdf::convert::check_iri;
 use beam_rdf::label::LabelEncoding;
 use beam_rdf::read::{Encoding, FileNumber, Format, Options, Progress, Quad};
+use beam_wire::{Code, Version};
 use beam_wire::{Position, Term};
 use found::Found;
 use indicatif::{HumanBytes, HumanCount, ProgressBar, ProgressStyle};
@@ -361,6 +362,7 @@ impl<'a> Load<'a> {
             self.journal.resume(self.client, self.files).await?;
         }
         self.journal.load().into_iter().for_each(|id| self.named.resume(id));
+        self.journal.version().into_iter().for_each(|version| self.named.reach(version));
         let began = env.now();
         for index in self.journal.files()..self.files.len() {
             self.file(index).await?;
@@ -370,14 +372,19 @@ impl<'a> Load<'a> {
             }
         }
         if !self.shapes.is_empty() {
-            self.write_shapes().await.context("the data is loaded, but not the shapes that came with it")?;
+            let version =
+                self.write_shapes().await.context("the data is loaded, but not the shapes that came with it")?;
+            self.confirm().await?;
+            self.named.reach(version);
             report_shapes(shapes::after_load(self.client, &[Term::Iri(beam_client::SHAPES_GRAPH.into())].into()).await);
         }
         let all = self.summary.facts();
         let took = (env.now() - began).as_secs_f64();
+        self.confirm().await?;
         self.journal.end();
         if !self.args.no_wait {
             until_applied(self.client).await?;
+            self.confirm().await?;
             report_shapes(shapes::warn_of_stray_links(self.client).await);
         }
         let rate = HumanCount((all as f64 / took.max(0.001)) as u64);
@@ -389,13 +396,19 @@ impl<'a> Load<'a> {
         Ok(())
     }
 
-    async fn write_shapes(&mut self) -> Result<(), ClientError> {
+    /// Fails if a restore or a recovery has lost some of the facts.
+    async fn confirm(&mut self) -> Result<()> {
+        let confirmed = self.client.confirm_load(self.named, self.args.connection.cluster.limit()).await;
+        confirmed
+            .map_err(|error| self.explain(LoadError::Write { loaded: LoadProgress::default(), error: error.into() }))
+    }
+
+    async fn write_shapes(&mut self) -> Result<Version, ClientError> {
         let mut shapes = std::mem::take(&mut self.shapes);
         if let Some(receipt) = self.client.load_receipt(self.named, &self.file_of_shapes, shapes.len() as u64).await? {
             shapes.insert(receipt, Some(Receipt::graph()))?;
         }
-        self.summary.version = Some(self.client.write(shapes).await?);
-        Ok(())
+        Ok(*self.summary.version.insert(self.client.write(shapes).await?))
     }
 
     /// Loads one file, or the rest of it.
@@ -498,9 +511,9 @@ impl<'a> Load<'a> {
         if let Err(error) = self.client.within(END_AFTER_FAILURE).end_load(self.named).await {
             tracing::debug!("the receipts of the load stay until it goes on, or a gateway deletes them: {error}");
         }
-        // The history of a dropped database cannot be reverted.
+        // The history of a dropped database cannot be reverted, nor can lost transactions.
         let code = done.as_ref().err().and_then(|error| error.downcast_ref::<beam_client::ClientError>()?.code());
-        if code != Some(beam_wire::Code::NoDatabase) {
+        if !matches!(code, Some(Code::NoDatabase | Code::WrongEpoch)) {
             say_how_to_undo(self.journal.load());
         }
         done
@@ -521,6 +534,8 @@ impl<'a> Load<'a> {
                 anyhow!("{error}. {HOW_TO_SKIP}{go_on}")
             }
             LoadError::Source { error, .. } => anyhow!("{error}{go_on}"),
+            LoadError::Write { error, .. } if error.code() == Some(Code::WrongEpoch) => anyhow!(*error)
+                .context("a restore or a recovery has lost facts of this load: run the same command again, which loads all of them"),
             LoadError::Write { error, .. } if is_temporary(&error) => {
                 Exit { code: UNAVAILABLE, why: format!("stopped after {so_far}: {error}{go_on}") }.into()
             }

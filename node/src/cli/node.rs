@@ -2,7 +2,6 @@
 
 mod monitoring;
 
-use beam_wire::topology::Additions;
 use super::audit::AuditArgs;
 use super::connect::{default_node_certs, resolver, topology_at};
 use super::from_backup::FromBackupArgs;
@@ -16,6 +15,7 @@ use beam_control::telemetry::audit::AuditFile;
 use beam_quarantine::HUNG_AFTER;
 use beam_wire::Name;
 use beam_wire::env::{Env, Watched};
+use beam_wire::topology::Additions;
 use beam_wire::topology::{LiveTopology, TopologyFile};
 use monitoring::Monitoring;
 use std::net::SocketAddr;

@@ -17,7 +17,9 @@ use super::report::Report;
 use super::{Exit, remote, runtime};
 use crate::load::skipped::Skipped;
 use anyhow::{Context, Result};
+use beam_client::Client;
 use beam_client::Version;
+use beam_rdf::read::OddTerms;
 use beam_rdf::read::is_stdin;
 use beam_rdf::read::patch::{Changes, Checks, PatchReader, Totals};
 use files::Files;
@@ -25,11 +27,12 @@ use follow::{AtEnd, Follower, Source, Start};
 use serde_json::json;
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use target::Target;
 use web::{Feed, Log, Server};
 
 /// Views take as long for a large patch as for a load.
-const TIMEOUT_SECONDS: &str = "300";
+pub const TIMEOUT_SECONDS: &str = "300";
 
 /// The memory for the rows of a patch. More go to a temporary file.
 const MEMORY_BYTES: usize = 512 << 20;
@@ -179,6 +182,14 @@ async fn apply(args: &Args, input: Input, target: Target<'_>) -> Result<()> {
     let committed = version.map(|version| version.to_string());
     args.report.document(json!({ "committed": committed, "inserts": inserts, "deletes": deletes }));
     Ok(())
+}
+
+/// Commits a file that Beam has written from stored facts, which may have odd terms.
+pub async fn apply_saved(path: &Path, client: &Client, report: Report) -> Result<()> {
+    let name = path.display().to_string();
+    let reader = PatchReader::new(File::open(path).with_context(|| format!("cannot read {name}"))?, &name)?;
+    let target = Target::Nodes(client, Duration::ZERO);
+    apply_one(reader, invalid::checks(None, OddTerms::Keep), &target, report).await.map(drop)
 }
 
 /// Commits all blocks of a patch as one transaction.

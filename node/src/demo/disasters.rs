@@ -182,7 +182,7 @@ impl Tour {
     }
 
     /// Repeats a step until it succeeds.
-    async fn until(&self, step: impl AsyncFn() -> Result<()>) -> Result<()> {
+    pub(super) async fn until(&self, step: impl AsyncFn() -> Result<()>) -> Result<()> {
         let give_up = self.env.now() + PATIENCE;
         loop {
             match step().await {

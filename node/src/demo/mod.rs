@@ -9,6 +9,7 @@ mod narrator;
 mod question;
 mod report;
 mod sample;
+pub mod spare;
 mod tour;
 pub mod traffic;
 

@@ -1,5 +1,7 @@
 //! The steps of the demo, and what each of them prints.
 
+use crate::local::LocalOptions;
+use beam_wire::topology::{Additions, Topology};
 use super::narrator::{MARGIN, Narrator};
 use super::question::Question;
 use super::traffic::{self, Ledger, Traffic};
@@ -44,7 +46,14 @@ pub struct Tour {
 impl Tour {
     /// Starts the cluster, and waits until it serves.
     pub async fn start(home: &Path, lab: Lab, to_stderr: bool, introduction: &str) -> Result<Tour> {
-        let topology = write_example(&topology_file(home))?;
+        write_example(&topology_file(home))?;
+        Tour::start_from_file(home, lab, to_stderr, introduction).await
+    }
+
+    /// As [`Tour::start`], with the topology that the directory has.
+    pub async fn start_from_file(home: &Path, lab: Lab, to_stderr: bool, introduction: &str) -> Result<Tour> {
+        let topology = Topology::load(&topology_file(home))?;
+        let options = LocalOptions { additions: Additions::load(&topology_file(home))?, ..LocalOptions::default() };
         let env = Env::real(Arc::new(Resolver::new(&[])?)).child("demo");
         let narrator = Narrator::start(&env, to_stderr);
         narrator.print(introduction);
@@ -56,7 +65,7 @@ impl Tour {
         ));
         narrator.doing("starting the nodes");
         let wan = Wan::new(lab, &topology)?;
-        let cluster = Local::start(topology, &home.join("beam-data"), None, wan).await?;
+        let cluster = Local::start_with(topology, &home.join("beam-data"), None, wan, options).await?;
 
         narrator.doing("waiting for the replicas");
         let mut tour = Tour { env, narrator, cluster, clients: BTreeMap::new(), prefixes: Prefixes::common() };

@@ -11,7 +11,6 @@ pub mod ports;
 pub mod template;
 pub mod wan;
 
-use beam_wire::topology::Additions;
 use crate::discovery::DnsServer;
 use crate::node::{Ending, FromBackup, Node, NodeOptions};
 use anyhow::{Context, Result};
@@ -21,6 +20,7 @@ use beam_control::telemetry::audit::Audit;
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::{Dns, Env, Sizes, Task};
 use beam_wire::quic::OwnNode;
+use beam_wire::topology::Additions;
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{ClientRole, Identity, Name, Role};
 use dns::LocalDns;

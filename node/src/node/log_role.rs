@@ -3,12 +3,12 @@
 //! Many such errors pass: a limit of open files, a volume that was detached for a moment, one failed sync. Opening the log reads what
 //! the disk has really kept, as a restart does, so nothing that was not synced is taken for durable.
 
-use beam_log::recovery::damage::{self, Service};
-use beam_log::recovery::rebuild::rebuild;
-use beam_remote::log::RemoteLog;
 use super::roles::Roles;
 use beam_disk::Disk;
+use beam_log::recovery::damage::{self, Service};
+use beam_log::recovery::rebuild::rebuild;
 use beam_log::{LogError, LogOptions, LogRole};
+use beam_remote::log::RemoteLog;
 use beam_wire::CallError;
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::log::DAMAGED_LOG;
@@ -114,7 +114,10 @@ impl LogStart {
         match rebuilding.await {
             Ok(rebuilt) => {
                 reached(Branch::DamagedLogRebuilt);
-                tracing::warn!("the damaged log is set aside, and this node copies the log: {}", rebuilt.archived.join(", "));
+                tracing::warn!(
+                    "the damaged log is set aside, and this node copies the log: {}",
+                    rebuilt.archived.join(", ")
+                );
             }
             Err(error) => tracing::error!("cannot set the damaged log aside: {error}"),
         }

@@ -6,7 +6,6 @@
 //!
 //! Nothing in a node waits for readiness. Log nodes form their first log, and views copy their data, while they are not ready.
 
-use beam_wire::topology::Node;
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::UNSAVED_MAX;
 use beam_remote::log::RemoteLog;
@@ -14,6 +13,7 @@ use beam_wire::env::{Env, Watched};
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
 use beam_wire::topology::LiveTopology;
+use beam_wire::topology::Node;
 use beam_wire::{Epoch, LogIndex, Name, Role, Version};
 use futures::future::OptionFuture;
 use std::sync::Arc;

@@ -37,7 +37,8 @@ impl Spare {
             let patience = self.topology.get().view.spare_after.unwrap_or(SPARE_AFTER);
             env.sleep((patience / 10).min(PAUSE_MAX)).await;
             let file = self.topology.get();
-            let has_spares = file.node(&self.name).is_some_and(|own| file.nodes_in(&own.datacenter).any(Node::is_spare));
+            let has_spares =
+                file.node(&self.name).is_some_and(|own| file.nodes_in(&own.datacenter).any(Node::is_spare));
             if !has_spares && !self.view.is_free() {
                 self.view.assign(None);
                 continue;

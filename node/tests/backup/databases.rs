@@ -5,14 +5,14 @@ use beam_testbed::output::{fails, succeeds, text};
 use serde_json::Value;
 
 impl Site {
-    fn has_in(&self, database: &str, values: &str) {
+    pub fn has_in(&self, database: &str, values: &str) {
         let mut query = self.command(&format!("query --format csv --database {database}"));
         let found = succeeds(&query.arg("SELECT ?o { ?s <urn:p> ?o } ORDER BY ?o").output().unwrap());
         assert_eq!(Vec::from_iter(found.lines().skip(1)).join(" "), values, "in {database}");
     }
 
     /// Returns the version of the write.
-    fn insert_in(&self, database: &str, value: u32) -> String {
+    pub fn insert_in(&self, database: &str, value: u32) -> String {
         let update = format!("INSERT DATA {{ <urn:s> <urn:p> {value} }}");
         let output = self.update(&format!("--json --database {database}"), &update);
         let reply: Value = serde_json::from_str(&succeeds(&output)).unwrap();

@@ -5,6 +5,7 @@
 mod databases;
 mod fail_over;
 mod formats;
+mod jobs;
 mod recover;
 mod restore;
 

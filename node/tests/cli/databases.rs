@@ -172,7 +172,7 @@ fn a_copy_with_shapes_may_exceed_the_memory_of_a_query(cluster: &Cluster) {
     cluster.file("many.nq", &String::from_iter((0..MANY_FACTS).map(line)));
     succeeds(&beam(cluster, "load many.nq --batch 500 --database shop"));
 
-    fails(&beam(cluster, "database copy shop staging --replace --yes"), 0, &["had no shapes from version"]);
+    fails(&beam(cluster, "database copy shop staging --replace --yes"), 0, &["and validated afterwards"]);
     assert_eq!(content(cluster, "staging"), content(cluster, "shop"));
     fails(&cluster.beam(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
 }

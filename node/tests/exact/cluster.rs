@@ -1,6 +1,5 @@
 //! A small cluster in this process: a log node that is also the api node, and one view of each partition.
 
-use beam_node::local::LocalOptions;
 use crate::PREFIX;
 use crate::canonical::Table;
 use anyhow::Result;
@@ -8,6 +7,7 @@ use beam_client::{Builder, Client, ClientError, Position, QueryResult, Shape, St
 use beam_engine::STACK_BYTES;
 use beam_engine::testing::convert;
 use beam_node::local::Local;
+use beam_node::local::LocalOptions;
 use beam_node::local::wan::{Lab, Wan};
 use beam_rdf::convert::from_quad;
 use beam_testbed::TopologyBuilder;
@@ -46,7 +46,14 @@ impl Cluster {
         let wan = Wan::new(Lab::None, &topology)?;
         let dns = topology.dns.servers[0];
         let datacenters = topology.datacenters.clone();
-        let local = Box::pin(Local::start_with(topology, directory.path(), dns, wan, LocalOptions { sizes, ..LocalOptions::default() })).await?;
+        let local = Box::pin(Local::start_with(
+            topology,
+            directory.path(),
+            dns,
+            wan,
+            LocalOptions { sizes, ..LocalOptions::default() },
+        ))
+        .await?;
         let client = local.connect(&datacenters[0], &datacenters).await?.within(Duration::from_secs(120));
         Ok(Cluster { client, local, _directory: directory })
     }

@@ -1,10 +1,10 @@
 //! For tests: a cluster of three datacenters in this process.
 
-use beam_node::local::LocalOptions;
 use beam_client::{Builder, Client, ClientError, ClientOptions, Inference, Position, SHAPES_GRAPH, Statement};
 use beam_engine::STACK_BYTES;
 use beam_engine::testing::{Database, Table, convert};
 use beam_node::local::Local;
+use beam_node::local::LocalOptions;
 use beam_node::local::wan::{Lab, Wan};
 use beam_rdf::convert::from_quad;
 use beam_testbed::TopologyBuilder;
@@ -76,7 +76,15 @@ impl Cluster {
         let (local, client) = runtime.block_on(async {
             let wan = Wan::new(Lab::None, &topology).unwrap();
             let (dns, datacenters) = (topology.dns.servers[0], topology.datacenters.clone());
-            let local = Local::start_with(topology, directory.path(), dns, wan, LocalOptions { sizes: sizes.clone(), ..LocalOptions::default() }).await.unwrap();
+            let local = Local::start_with(
+                topology,
+                directory.path(),
+                dns,
+                wan,
+                LocalOptions { sizes: sizes.clone(), ..LocalOptions::default() },
+            )
+            .await
+            .unwrap();
             let client = local.connect(&datacenters[0], &datacenters[..1]).await.unwrap();
             (local, client.within(Duration::from_secs(120)))
         });

@@ -22,6 +22,7 @@ mod run;
 mod scenario;
 mod shared_bucket;
 mod site;
+mod wear;
 mod work;
 
 use beam_wire::probe::Bug;

@@ -1,5 +1,6 @@
 //! One run: a healthy cluster, then work and events at the same time, then healing, then the last checks.
 
+use crate::scenario::Kind;
 use crate::check::{self, Checker, Violation};
 use crate::operator::{databases, operations, repair};
 use crate::recorder::{Line, Recorder};
@@ -132,6 +133,7 @@ async fn happen(site: &Rc<Site>, event: &Event) {
     match event.kind {
         kind if kind.is_fault() => faults::inject(site, event).await,
         kind if kind.is_drill() => crate::drills::run(site, event).await,
+        Kind::Wear => crate::wear::run(site, event).await,
         _ => operations::carry_out(site, event).await,
     }
 }

@@ -163,8 +163,9 @@ impl Repairs {
         if let Some(until) = self.switch.paused_until.filter(|until| wanted.time < *until) {
             return Err(Withheld::Paused(until));
         }
-        let is_same =
-            |record: &&Record| record.node == wanted.node && discriminant(&record.action) == discriminant(&wanted.action);
+        let is_same = |record: &&Record| {
+            record.node == wanted.node && discriminant(&record.action) == discriminant(&wanted.action)
+        };
         if self.given_up().any(|record| is_same(&record)) {
             return Err(Withheld::GivenUp);
         }
@@ -192,7 +193,10 @@ impl Repairs {
     pub fn resume(&self, now: Timestamp) -> Repairs {
         // The clock of a node may be ahead of the operator's.
         let resumed = self.records.last().map(|newest| newest.time).max(Some(now));
-        Repairs { records: BTreeSet::new(), switch: Switch { orders: self.switch.orders + 1, paused_until: None, resumed } }
+        Repairs {
+            records: BTreeSet::new(),
+            switch: Switch { orders: self.switch.orders + 1, paused_until: None, resumed },
+        }
     }
 
     /// Whether a spare has taken over this role from a node, and the node has not taken over from another one since.
@@ -203,7 +207,9 @@ impl Repairs {
             }
             _ => None,
         });
-        newest_first.find(|(replaced, spare)| *replaced == node || *spare == node).is_some_and(|(_, spare)| spare != node)
+        newest_first
+            .find(|(replaced, spare)| *replaced == node || *spare == node)
+            .is_some_and(|(_, spare)| spare != node)
     }
 
     /// Whether a spare has ever taken over these ranges from a node.
@@ -216,7 +222,8 @@ impl Repairs {
     pub fn applied_to(&self, topology: &Topology) -> Topology {
         let mut topology = topology.clone();
         for (from, spare, serves) in self.takeovers() {
-            let has_them = |node: &crate::topology::Node| BTreeSet::from_iter(&node.serves) == BTreeSet::from_iter(serves);
+            let has_them =
+                |node: &crate::topology::Node| BTreeSet::from_iter(&node.serves) == BTreeSet::from_iter(serves);
             if !topology.is_spare(spare) || !topology.node(from).is_some_and(has_them) {
                 continue;
             }

@@ -251,6 +251,9 @@ options! {
         /// The command is a piece of a part that inserts nothing, or commits only such parts, so it needs no room. The commit
         /// checks that.
         3 ignorable only_deletes: bool,
+        /// The commit is not validated with the shapes, which stay in force for all other writes. Only an admin may ask for that,
+        /// and must then validate the stored data. A node that ignores this validates the commit, or refuses it as too large.
+        4 ignorable skips_validation: bool,
     }
 }
 

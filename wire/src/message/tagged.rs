@@ -196,7 +196,12 @@ mod tests {
 
     #[test]
     fn an_unknown_option_is_skipped_unless_it_is_required() {
-        let options = TransactOptions { user: Some("ann".parse().unwrap()), is_user_admin: true, only_deletes: false };
+        let options = TransactOptions {
+            user: Some("ann".parse().unwrap()),
+            is_user_admin: true,
+            only_deletes: false,
+            skips_validation: false,
+        };
         let request = TransactRequest { command: "command".into(), wait: true, options };
         assert_eq!(with_later_option(&request, false), Ok(request.clone()));
         assert_eq!(with_later_option(&request, true), Err(Code::UnknownKind));

@@ -17,7 +17,11 @@ pub struct LiveTopology {
 impl LiveTopology {
     /// Version 0 of a topology.
     pub fn new(topology: impl Into<Arc<Topology>>) -> LiveTopology {
-        LiveTopology { current: Arc::new(Watched::new(topology.into())), additions: Arc::default(), unapplied: Arc::default() }
+        LiveTopology {
+            current: Arc::new(Watched::new(topology.into())),
+            additions: Arc::default(),
+            unapplied: Arc::default(),
+        }
     }
 
     /// The topology as it is now.

@@ -448,7 +448,8 @@ fn contradictory_declarations_are_refused() {
 
 #[test]
 fn a_spare_log_node_counts_as_no_voter() {
-    let spare = "[[node]]\nname = \"spare\"\ndatacenter = \"va\"\nroles = [\"log\"]\naddress = \"127.0.0.1:9\"\nspare = true\n";
+    let spare =
+        "[[node]]\nname = \"spare\"\ndatacenter = \"va\"\nroles = [\"log\"]\naddress = \"127.0.0.1:9\"\nspare = true\n";
     let text = format!("{}\n{spare}", include_str!("../../../topology.toml"));
     let (topology, additions) = super::read::parse(&text, "topology.toml").unwrap();
     assert_eq!(additions.log_spares, [Name::new("spare").unwrap()].into());

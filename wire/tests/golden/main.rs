@@ -11,11 +11,11 @@ mod manual;
 mod nouns;
 mod open;
 mod past;
+mod repairs;
 mod requests;
 mod search;
 mod values;
 mod views;
-mod repairs;
 mod vitals;
 
 use beam_wire::codec;

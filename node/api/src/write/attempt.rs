@@ -106,7 +106,7 @@ impl<'a> Underway<'a> {
 
     /// A clear adds no shapes. So without shapes, a copy that replaces a database and its settings may have any size.
     fn needs_validation(&self) -> bool {
-        self.write.has_shape_facts || !self.known.allows_all()
+        (self.write.has_shape_facts || !self.known.allows_all()) && !self.order.sender.skips_validation
     }
 
     async fn through_stages(&mut self, attempts: &Attempts) -> Result<Ended, CallError> {

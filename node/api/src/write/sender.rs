@@ -20,6 +20,8 @@ pub(crate) enum Privilege {
 pub(crate) struct Sender {
     pub writer: Writer,
     pub privilege: Privilege,
+    /// It could as well remove the shapes, and validates the stored data by itself.
+    pub skips_validation: bool,
 }
 
 impl Sender {
@@ -27,7 +29,7 @@ impl Sender {
     fn new(client: &Identity, user: Option<Name>, claimed: Privilege) -> Sender {
         let is_admin = client.client_role() == Some(ClientRole::Admin);
         let privilege = if is_admin { claimed } else { Privilege::Data };
-        Sender { writer: Writer { client: client.name().clone(), user }, privilege }
+        Sender { writer: Writer { client: client.name().clone(), user }, privilege, skips_validation: false }
     }
 
     fn for_user(client: &Identity, user: Option<&Name>, is_user_admin: bool) -> Sender {
@@ -51,7 +53,8 @@ impl Sender {
     }
 
     pub fn of_transact(client: &Identity, options: &TransactOptions) -> Sender {
-        Sender::for_user(client, options.user.as_ref(), options.is_user_admin)
+        let sender = Sender::for_user(client, options.user.as_ref(), options.is_user_admin);
+        Sender { skips_validation: options.skips_validation && sender.privilege == Privilege::Everything, ..sender }
     }
 
     pub fn of_revert(client: &Identity, RevertRequest { revert, options }: &RevertRequest) -> Sender {

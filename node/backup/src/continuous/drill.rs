@@ -6,9 +6,10 @@
 
 use super::catalog::{Catalog, Goal, Point};
 use super::image::{ImageRecord, Manifest};
+use super::leftovers::{Leftovers, Purpose};
 use super::names::BASES;
 use super::owner::{Cluster, check_history};
-use super::replay::{Feed, Leftovers, first_needed, stretches_of};
+use super::replay::{Feed, first_needed, stretches_of};
 use super::restore::{ViewTarget, fetch_image, pinned, remove};
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
@@ -16,6 +17,7 @@ use crate::database::Source;
 use beam_control::verify::compare::{ViewChecksums, compare};
 use beam_remote::log::RemoteLog;
 use beam_remote::view::{Asking, Views};
+use beam_view::storage::OpenError;
 use beam_view::storage::StoreOptions;
 use beam_wire::env::Env;
 use beam_wire::message::backup::DrillReport;
@@ -66,8 +68,9 @@ impl Drilled {
 pub async fn drill(env: &Env, source: &Source<impl Views>, bucket: &Bucket, scratch: &Scratch) -> Result<Drilled> {
     let (point, mut checksums) = live_checksums(env, source, bucket).await?;
     let manifest = Manifest::read(env, bucket, &point.base, BASES).await?;
-    let directory = scratch.directory.join(format!("beam-drill-{:x}", env.random_u64()));
-    let _leftovers = Leftovers(directory.clone());
+    let leftovers = Leftovers::create(&scratch.directory, Purpose::Drill, env.random_u64());
+    let leftovers = leftovers.map_err(|why| OpenError::Io { directory: scratch.directory.clone(), why })?;
+    let directory = leftovers.data();
     let mut partitions = Vec::new();
     let restoring = async {
         for (number, image) in manifest.images.iter().enumerate() {

@@ -8,8 +8,9 @@ use super::ContinuousError;
 use super::catalog::{Catalog, Goal};
 use super::drill::Scratch;
 use super::image::Manifest;
+use super::leftovers::{Leftovers, Purpose};
 use super::names::BASES;
-use super::replay::{Feed, Leftovers, Stretches, first_needed, stretches_of};
+use super::replay::{Feed, Stretches, first_needed, stretches_of};
 use super::restore::{ViewTarget, fetch_image, pinned};
 use crate::base::EVERYTHING;
 use crate::bucket::Bucket;
@@ -62,12 +63,12 @@ pub async fn extract(
     name: &DatabaseName,
     scratch: &Scratch,
 ) -> Result<Extract, ExtractError> {
-    let directory = scratch.directory.join(format!("beam-extract-{:x}", env.random_u64()));
-    let leftovers = Leftovers(directory.clone());
-    let created = private::create_directory(&directory);
-    created.map_err(|why| ContinuousError::from(OpenError::Io { directory: directory.clone(), why }))?;
+    let created = Leftovers::create(&scratch.directory, Purpose::Extract, env.random_u64())
+        .and_then(|leftovers| private::create_directory(&leftovers.data()).map(|()| leftovers));
+    let leftovers =
+        created.map_err(|why| ContinuousError::from(OpenError::Io { directory: scratch.directory.clone(), why }))?;
 
-    let scratch = Scratch { directory, ..scratch.clone() };
+    let scratch = Scratch { directory: leftovers.data(), ..scratch.clone() };
     let (version, directories) = match DirectoryBackup::is_at(bucket.url()) {
         true => Box::pin(restore_directory(env, bucket.url(), goal, &scratch)).await?,
         false => Box::pin(restore_continuous(env, bucket, goal, &scratch)).await?,

@@ -38,6 +38,7 @@ mod error;
 pub mod extract;
 mod image;
 pub mod keys;
+mod leftovers;
 pub mod names;
 mod owner;
 mod pins;

@@ -65,16 +65,3 @@ pub(super) fn stretches_of(env: &Env, bucket: &Bucket, point: &Point, from: LogI
         move |mut reader: ChunkReader| async move { Ok(reader.next(last).await?.map(|stretch| (stretch, reader))) };
     stream::try_unfold(reader, next).boxed()
 }
-
-/// Removes a scratch directory when it is dropped, so also if the work in it is cancelled.
-pub(super) struct Leftovers(pub PathBuf);
-
-impl Drop for Leftovers {
-    fn drop(&mut self) {
-        if self.0.exists()
-            && let Err(error) = std::fs::remove_dir_all(&self.0)
-        {
-            tracing::warn!("cannot remove {}: {error}", self.0.display());
-        }
-    }
-}

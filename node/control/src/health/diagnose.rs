@@ -1,6 +1,5 @@
 //! From reports to findings.
 
-use beam_wire::message::repairs::Repairs;
 use super::config::{self, Expiries};
 use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::Log;
@@ -17,6 +16,7 @@ use beam_wire::message::health::ApiHealthReply;
 use beam_wire::message::history::Past;
 use beam_wire::message::log::LogStatusReply;
 use beam_wire::message::ownership::BackupDetails;
+use beam_wire::message::repairs::Repairs;
 use beam_wire::message::vitals::Vitals;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::{Node, Topology};
@@ -131,7 +131,11 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let mut findings = log.findings();
     findings.extend(views.findings(truncation.as_ref().map(|truncation| truncation.first), &undiscovered));
     let replaced = take_replaced(&mut findings, reports);
-    findings.extend(repairs.given_up().map(|record| Finding::degraded(Cause::RepairGivenUp(record.clone()), Some(Remedy::ResumeRepairs))));
+    findings.extend(
+        repairs
+            .given_up()
+            .map(|record| Finding::degraded(Cause::RepairGivenUp(record.clone()), Some(Remedy::ResumeRepairs))),
+    );
     findings.extend(unreachable_api_nodes(reports));
     if !undiscovered.is_empty() {
         let cause = Cause::NodesUndiscovered { nodes: undiscovered.clone(), by: status.node.clone() };
@@ -204,8 +208,12 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
 /// Removes the findings about nodes that do not respond, and that spares have replaced. Returns these nodes.
 fn take_replaced(findings: &mut Vec<Finding>, Reports { repairs, topology, .. }: &Reports<'_>) -> BTreeSet<Name> {
     let replaced = |finding: &Finding| match &finding.cause {
-        Cause::LogNodeUnreachable { node, quorum: None, .. } if repairs.is_replaced(node, Role::Log) => Some(node.clone()),
-        Cause::ViewUnreachable { node, .. } if topology.is_spare(node) && repairs.is_replaced(node, Role::View) => Some(node.clone()),
+        Cause::LogNodeUnreachable { node, quorum: None, .. } if repairs.is_replaced(node, Role::Log) => {
+            Some(node.clone())
+        }
+        Cause::ViewUnreachable { node, .. } if topology.is_spare(node) && repairs.is_replaced(node, Role::View) => {
+            Some(node.clone())
+        }
         _ => None,
     };
     let nodes = findings.iter().filter_map(replaced).collect();

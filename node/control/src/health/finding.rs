@@ -1,6 +1,5 @@
 //! Findings: how bad, why, and what helps.
 
-use beam_wire::message::repairs::Record;
 use super::backups::BackupFault;
 use super::config::{ConfigFault, ConfigRemedy};
 use super::restoring::Restoring;
@@ -9,6 +8,7 @@ use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::ownership::RefusalKind;
+use beam_wire::message::repairs::Record;
 use beam_wire::message::view::{Served, ViewProblem};
 use beam_wire::message::vitals::Ailment;
 use beam_wire::{LogIndex, Name};

@@ -123,7 +123,9 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::CertificatesExpire { nodes, days } => {
             json!({ "kind": "certificates_expire", "nodes": names(nodes), "days": days })
         }
-        Cause::RepairGivenUp(record) => json!({ "kind": "repair_given_up", "node": record.node, "repair": crate::repairs::record_document(record) }),
+        Cause::RepairGivenUp(record) => {
+            json!({ "kind": "repair_given_up", "node": record.node, "repair": crate::repairs::record_document(record) })
+        }
         Cause::BackupsUnknown(why) => json!({ "kind": "backups_unknown", "error": why }),
         Cause::Backup { url, fault } => fault.document(url),
         Cause::QueryQuarantined(Suspect { query, incidents, .. }) => json!({

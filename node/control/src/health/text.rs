@@ -396,7 +396,9 @@ impl fmt::Display for Remedy {
                     "if the query was not the cause, or Beam has been fixed, allow it again: beam allow {id:016x}"
                 )
             }
-            Remedy::ResumeRepairs => write!(f, "check the disk, the memory and the network of that machine; then: beam repairs resume"),
+            Remedy::ResumeRepairs => {
+                write!(f, "check the disk, the memory and the network of that machine; then: beam repairs resume")
+            }
             Remedy::Config(remedy) => write!(f, "{remedy}"),
             Remedy::RenewCertificates => write!(
                 f,

@@ -7,11 +7,11 @@
 //! A replica is dead once it has not responded for `[view] spare_after`. That time counts only while the rest of the datacenter responds
 //! and is not drained: otherwise the silence says nothing about this node.
 
-use crate::coverage::Newest;
-use beam_wire::message::view::ViewStatusReply;
 use super::report::{NodeReport, sorted};
+use crate::coverage::Newest;
 use crate::coverage::lacks_replica;
 use beam_wire::Name;
+use beam_wire::message::view::ViewStatusReply;
 use beam_wire::message::view::{Served, ViewState};
 use beam_wire::space::overlay;
 use beam_wire::topology::{Node, SPARE_AFTER, Topology};
@@ -101,7 +101,9 @@ impl Watch {
 
 /// Whether the other nodes of its datacenter serve all that a node holds, as often as the topology plans, and follow the log closely.
 pub fn is_surplus(own: &Node, held: &[Served], topology: &Topology, reports: &[NodeReport]) -> bool {
-    let stays = |report: &&NodeReport| report.datacenter == own.datacenter && report.node != own.name && !topology.is_spare(&report.node);
+    let stays = |report: &&NodeReport| {
+        report.datacenter == own.datacenter && report.node != own.name && !topology.is_spare(&report.node)
+    };
     let newest = Newest::of(reports.iter().flat_map(NodeReport::statuses));
     let is_sound = |view: &&ViewStatusReply| view.state == ViewState::Serving && !newest.lags_far(view);
     let views = reports.iter().filter(stays).flat_map(NodeReport::statuses).filter(is_sound);
@@ -236,7 +238,10 @@ mod tests {
             scene.set(node, views);
             is_surplus(&own, &own.serves, &scene.topology, &scene.reports)
         };
-        assert_eq!([with("s1", "1/2.bootstrapping"), with("s1", "1/2.serving"), with("view-va-1b", "down")], [false, true, false]);
+        assert_eq!(
+            [with("s1", "1/2.bootstrapping"), with("s1", "1/2.serving"), with("view-va-1b", "down")],
+            [false, true, false]
+        );
     }
 
     #[test]

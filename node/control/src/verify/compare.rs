@@ -123,9 +123,13 @@ impl Finding {
     /// Whether a majority contradicts a checksum that this view has reported itself, and not only a sum of which it is a part.
     pub fn outvotes(&self, node: &Name, serves: &[Served]) -> bool {
         let holds = |whole: &Served| {
-            serves.iter().any(|held| held.space == whole.space && held.range.intersect(&whole.range) == Some(whole.range))
+            serves
+                .iter()
+                .any(|held| held.space == whole.space && held.range.intersect(&whole.range) == Some(whole.range))
         };
-        matches!(self.what, What::Live | What::Verdicts) && self.wrong.contains(node) && self.served.as_ref().is_none_or(holds)
+        matches!(self.what, What::Live | What::Verdicts)
+            && self.wrong.contains(node)
+            && self.served.as_ref().is_none_or(holds)
     }
 
     /// Whether another finding is about the same data.

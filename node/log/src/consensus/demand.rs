@@ -100,7 +100,8 @@ async fn sample(group: &Group, network: &Network, requests: &Requests) -> Sample
         if *id == group.id() {
             return Some((member.node.clone(), requests.report(group, network).await));
         }
-        let call = RaftHeartbeat { envelope: network.envelope(&member.node, *id), body: encode(&HeartbeatBody::Demand) };
+        let call =
+            RaftHeartbeat { envelope: network.envelope(&member.node, *id), body: encode(&HeartbeatBody::Demand) };
         let answer = network.ask(&member.node, &call, ANSWER_WITHIN).await.ok()?;
         Some((member.node.clone(), codec::decode(&answer.0).ok()?))
     };
@@ -112,7 +113,12 @@ async fn sample(group: &Group, network: &Network, requests: &Requests) -> Sample
 }
 
 /// None also if the samples span less than a minute, or if a voter has not reported in all of them.
-fn better_place(samples: &[Sample], leader: &LogNode, others: &[LogNode], may_lead: impl Fn(&LogNode) -> bool) -> Option<Better> {
+fn better_place(
+    samples: &[Sample],
+    leader: &LogNode,
+    others: &[LogNode],
+    may_lead: impl Fn(&LogNode) -> bool,
+) -> Option<Better> {
     let voters = Vec::from_iter(others.iter().chain([leader]));
     let has_all_voters = |sample: &Sample| voters.iter().all(|voter| sample.contains_key(&voter.node));
     if samples.len() < SAMPLES || !samples.iter().all(has_all_voters) {
@@ -120,15 +126,20 @@ fn better_place(samples: &[Sample], leader: &LogNode, others: &[LogNode], may_le
     }
 
     let (oldest, newest) = (samples.first()?, samples.last()?);
-    let since_oldest = |(node, demand): (&'_ Name, &Demand)| demand.requests.saturating_sub(oldest.get(node).unwrap_or(demand).requests);
-    let load = Vec::from_iter(newest.iter().map(|report| (report.0, since_oldest(report))).filter(|(_, requests)| *requests > 0));
+    let since_oldest = |(node, demand): (&'_ Name, &Demand)| {
+        demand.requests.saturating_sub(oldest.get(node).unwrap_or(demand).requests)
+    };
+    let load = Vec::from_iter(
+        newest.iter().map(|report| (report.0, since_oldest(report))).filter(|(_, requests)| *requests > 0),
+    );
     let all: u64 = load.iter().map(|(_, requests)| requests).sum();
     if all < REQUESTS_MIN {
         return None;
     }
 
     let mean_with = |leader: &LogNode| {
-        let mut to_voters = voters.iter().map(|voter| round_trip(samples, &leader.node, &voter.node)).collect::<Option<Vec<_>>>()?;
+        let mut to_voters =
+            voters.iter().map(|voter| round_trip(samples, &leader.node, &voter.node)).collect::<Option<Vec<_>>>()?;
         to_voters.sort_unstable();
         let to_majority = to_voters[voters.len() / 2];
         let share = |(node, requests): &(&Name, u64)| {

@@ -1,12 +1,12 @@
 //! What the topology says about the log now. It may change while the node runs.
 
-use std::time::Duration;
 use super::options::LogOptions;
 use crate::types::LogNode;
 use beam_wire::Role;
 use beam_wire::ids::Name;
 use beam_wire::topology::{Node, SPARE_AFTER};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// See the top of this file.
 #[derive(Default)]
@@ -36,7 +36,8 @@ impl Layout {
 
 impl LogOptions {
     pub(crate) fn layout(&self) -> Layout {
-        let Some((topology, additions)) = self.topology.as_ref().map(|topology| (topology.get(), topology.additions())) else {
+        let Some((topology, additions)) = self.topology.as_ref().map(|topology| (topology.get(), topology.additions()))
+        else {
             return Layout { log_nodes: self.members.clone(), preferred: self.preferred.clone(), ..Layout::default() };
         };
         let log_node = |node: &Node| LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };

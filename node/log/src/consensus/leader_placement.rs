@@ -11,9 +11,6 @@
 //! links.
 
 use super::demand::{Better, Demands};
-use beam_remote::log::RemoteLog;
-use beam_wire::Timestamp;
-use beam_wire::message::repairs::{Action, Record};
 use super::full_disks::FullDisks;
 use super::group::Group;
 use super::leadership::Leadership;
@@ -24,8 +21,11 @@ use super::transfer::Transfers;
 use crate::recovery::superseded::Superseded;
 use crate::storage::store::LogStore;
 use crate::types::LAG_MAX;
+use beam_remote::log::RemoteLog;
+use beam_wire::Timestamp;
 use beam_wire::error::Code;
 use beam_wire::ids::Name;
+use beam_wire::message::repairs::{Action, Record};
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use std::collections::{BTreeMap, BTreeSet};
@@ -186,7 +186,10 @@ impl LeaderPlacement {
         let Group { env, options, .. } = &self.group;
         let Some(voter) = self.group.other_voters().remove(&to) else { return };
         let action = Action::MoveLeader { to: voter.node };
-        let (remote, record) = (self.remote.clone(), Record::new(Timestamp::from_unix(env.unix_time()), options.node.clone(), action, reason));
+        let (remote, record) = (
+            self.remote.clone(),
+            Record::new(Timestamp::from_unix(env.unix_time()), options.node.clone(), action, reason),
+        );
         env.tasks().serve("log.record", async move { remote.record_repair(record).await }).detach();
     }
 

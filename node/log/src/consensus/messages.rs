@@ -377,9 +377,10 @@ impl Form for Result<(), TransferLeaderError<LogTypes>> {
             TransferRefusal::VoteChanged(expected, actual) => {
                 TransferLeaderError::VoteChanged { expected: expected.into(), actual: actual.into() }
             }
-            TransferRefusal::LogNotFlushed(expected, actual) => {
-                TransferLeaderError::LogNotFlushed { expected: expected.map(Into::into), actual: actual.map(Into::into) }
-            }
+            TransferRefusal::LogNotFlushed(expected, actual) => TransferLeaderError::LogNotFlushed {
+                expected: expected.map(Into::into),
+                actual: actual.map(Into::into),
+            },
         }))
     }
 }

@@ -10,7 +10,9 @@
 
 use super::envelope::{Misdirected, Receiver, check};
 use super::first_request;
-use super::messages::{Candidacy, Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode};
+use super::messages::{
+    Candidacy, Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode,
+};
 use super::raft_clock;
 use super::votes::Accepted;
 use crate::membership::witness;
@@ -34,8 +36,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
+    VoteResponse,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -388,11 +390,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         })
     }
 
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<LogTypes>,
-        option: RPCOption,
-    ) -> Appended {
+    async fn append_entries(&mut self, request: AppendEntriesRequest<LogTypes>, option: RPCOption) -> Appended {
         self.ask_append(request, time_limit(&option)).await.map_err(unreachable)
     }
 

@@ -4,9 +4,9 @@
 //! majority which still follows it. The reader asks all of them at once, so it waits for one round trip only. docs/internals/log.md has the
 //! argument.
 
-use super::messages::form;
 use super::group::Group;
 use super::leadership::Leadership;
+use super::messages::form;
 use super::quorum::is_majority;
 use crate::storage::store::LogStore;
 use crate::types::{LogId, Vote};

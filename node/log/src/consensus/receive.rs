@@ -1,8 +1,8 @@
 //! The Raft messages of the other log nodes: each is checked before it reaches openraft.
 
-use super::demand;
 use super::chosen::Flushed;
 use super::commits::Commits;
+use super::demand;
 use super::group::Group;
 use super::heartbeat::UNHEARD;
 use super::leader_placement::abstains;
@@ -198,7 +198,9 @@ impl Receive {
                 self.leadership.hear_complaint();
                 call.reply(&RaftBytes(bytes::Bytes::new())).await
             }
-            HeartbeatBody::Demand => call.reply(&encode(&Box::pin(self.requests.report(&self.group, &self.network)).await)).await,
+            HeartbeatBody::Demand => {
+                call.reply(&encode(&Box::pin(self.requests.report(&self.group, &self.network)).await)).await
+            }
             HeartbeatBody::Probe => Box::pin(link_probe::answer(call)).await,
             HeartbeatBody::Examine(examination) => {
                 let is_sound = Box::pin(self.examine(examination, call.request.envelope.from_raft_id)).await;

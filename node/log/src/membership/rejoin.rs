@@ -10,21 +10,21 @@
 //! A spare and the node of a read region add themselves as learners whenever they are empty. The latter has no vote to lose or to gain,
 //! so it also archives a log that a recovery has superseded.
 
-use crate::recovery::damage::{self, Service};
-use beam_remote::log::RemoteLog;
-use beam_wire::message::log::SCAN_FOUND_DAMAGE;
-use beam_wire::message::repairs::Action;
 use crate::consensus::group::Group;
 use crate::consensus::leadership::Leadership;
 use crate::consensus::network::Network;
 use crate::info::info;
+use crate::recovery::damage::{self, Service};
 use crate::storage::rejoin_marker;
 use crate::storage::rejoin_marker::{FormerIdentity, RejoinMarker};
 use crate::storage::store::LogStore;
 use beam_disk::Disk;
+use beam_remote::log::RemoteLog;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::Name;
+use beam_wire::message::log::SCAN_FOUND_DAMAGE;
 use beam_wire::message::log::{Apply, Change, LogChange, LogInfo, LogInfoReply, LogTail, Member};
+use beam_wire::message::repairs::Action;
 use beam_wire::probe::{Branch, reached};
 use futures::future::join_all;
 use std::sync::Arc;
@@ -94,7 +94,9 @@ impl Rejoin {
     }
 
     async fn repair_scanned_damage(&self) -> Result<(), String> {
-        let Some(found) = self.store.scan_warning().filter(|text| text.starts_with(SCAN_FOUND_DAMAGE)) else { return Ok(()) };
+        let Some(found) = self.store.scan_warning().filter(|text| text.starts_with(SCAN_FOUND_DAMAGE)) else {
+            return Ok(());
+        };
         let Group { env, options, .. } = &self.group;
         damage::permit_rebuild(env, &self.remote, &options.node, Service::InService, &found).await?;
         reached(Branch::DamagedLogRebuilt);
@@ -117,7 +119,9 @@ impl Rejoin {
         let in_read_region = || decide_in_read_region(&own, leader).filter(|_| self.is_in_read_region());
         let is_spare = self.group.options.layout().spares.contains(&own.node);
         let as_spare = || decide_as_spare(&own, leader).filter(|_| is_spare);
-        let Some(step) = decide(&own, has_lost_data, leader).or_else(in_read_region).or_else(as_spare) else { return Ok(()) };
+        let Some(step) = decide(&own, has_lost_data, leader).or_else(in_read_region).or_else(as_spare) else {
+            return Ok(());
+        };
         // This node does not count for that quorum: it abstains, or has an id that is no voter's.
         let confirm = LogTail { linearizable: true, forwarded: true };
         self.network.ask(&leader.node, &confirm, ANSWER_WITHIN).await?;

@@ -75,15 +75,17 @@ impl Spares {
             let answered = metrics.heartbeat.as_ref().and_then(|answers| *answers.get(id)?);
             answered.map(|at| at.elapsed())
         };
-        let is_silent = |id: &u64| *id != metrics.id && silence(id).unwrap_or(self.leadership.leading_for()) > silence_max;
+        let is_silent =
+            |id: &u64| *id != metrics.id && silence(id).unwrap_or(self.leadership.leading_for()) > silence_max;
         let responds = |id: &u64| silence(id).is_some_and(|silence| silence <= silence_max);
         let are_neighbours = |voter: &LogNode, learner: &LogNode| {
             let is_near = voter.datacenter == learner.datacenter || is_planted(Bug::SpareFromAnywhere);
             is_near && !machine.course.drained.contains(&voter.datacenter)
         };
-        let pairs = membership.voter_ids().filter(is_silent).flat_map(|voter| {
-            membership.learner_ids().filter(responds).map(move |learner| (voter, learner))
-        });
+        let pairs = membership
+            .voter_ids()
+            .filter(is_silent)
+            .flat_map(|voter| membership.learner_ids().filter(responds).map(move |learner| (voter, learner)));
         let nodes = |(voter, learner): &Pair| membership.get_node(voter).zip(membership.get_node(learner));
         pairs.filter(|pair| nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))).collect()
     }
@@ -96,7 +98,9 @@ impl Spares {
         let (dead, spare) = (name(dead), name(spare));
 
         let reason = format!("it has not responded for {}", display_duration(silence));
-        if let Err(withheld) = self.remote.begin_repair(&dead, Action::ReplaceVoter { spare: spare.clone() }, &reason).await {
+        if let Err(withheld) =
+            self.remote.begin_repair(&dead, Action::ReplaceVoter { spare: spare.clone() }, &reason).await
+        {
             tracing::info!("{spare} does not replace {dead}: {withheld}");
             return Ok(false);
         }

@@ -4,18 +4,18 @@
 //! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is interrupted, run it
 //! again: the new plan contains what is left to do.
 
-use crate::types::LogNode;
-use beam_wire::message::log::Member;
-use beam_wire::topology::LiveTopology;
 use crate::recovery::logs::LEADER_SILENT_MS;
 use crate::recovery::plan::Plan;
 use crate::recovery::survey::{LogNodeState, Survey, ViewData};
+use crate::types::LogNode;
 use beam_remote::log::RemoteLog;
 use beam_remote::view;
 use beam_wire::env::Env;
+use beam_wire::message::log::Member;
 use beam_wire::message::log::{Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart};
 use beam_wire::message::view::{Rollback, ViewPlace, ViewState};
 use beam_wire::probe::{Bug, is_planted};
+use beam_wire::topology::LiveTopology;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Version};
 use futures::future::join_all;
 use std::fmt;

@@ -36,7 +36,13 @@ enum Next {
 }
 
 /// Succeeds if the node must rebuild its log now, which is then recorded. Otherwise returns why not.
-pub async fn permit_rebuild(env: &Env, log: &RemoteLog, me: &Name, service: Service, damage: &str) -> Result<(), String> {
+pub async fn permit_rebuild(
+    env: &Env,
+    log: &RemoteLog,
+    me: &Name,
+    service: Service,
+    damage: &str,
+) -> Result<(), String> {
     let deadline = env.now() + ANSWER_WITHIN;
     let nodes = log.nodes();
     let statuses = join_all(nodes.iter().map(|node| log.status(&node.node, deadline))).await;
@@ -88,7 +94,10 @@ fn decide(me: &Name, service: Service, statuses: &[LogStatusReply]) -> Next {
     let voters = Vec::from_iter(leader.info.members.iter().filter(|member| member.voter));
     let votes = |status: &&LogStatusReply| {
         let follows = status.info.leader == leader.info.leader && status.info.epoch == leader.info.epoch;
-        follows && !status.full && !status.has_older_disk() && voters.iter().any(|voter| voter.raft_id == status.info.raft_id)
+        follows
+            && !status.full
+            && !status.has_older_disk()
+            && voters.iter().any(|voter| voter.raft_id == status.info.raft_id)
     };
     let others = Vec::from_iter(statuses.iter().filter(|status| status.info.node != *me).filter(votes));
     if others.len() <= voters.len() / 2 {
@@ -118,7 +127,8 @@ mod tests {
     /// The nodes of the voters `a`, `b` and `c` that respond. A scan has found damage on those with `!`.
     fn statuses(leader: &str, nodes: &str) -> Vec<LogStatusReply> {
         let id = |node: &str| u64::from(node.as_bytes()[0]);
-        let member = |node| Member { node: name(node), datacenter: name(node), raft_id: id(node), voter: true, matched: None };
+        let member =
+            |node| Member { node: name(node), datacenter: name(node), raft_id: id(node), voter: true, matched: None };
         let status = |node: &str| LogStatusReply {
             info: LogInfoReply {
                 node: name(&node[..1]),
@@ -161,7 +171,8 @@ mod tests {
             ("a", InService, "a", "a! b", None),
         ];
         for (me, service, leader, nodes, expected) in table {
-            let next = Some(decide(&name(me), service, &statuses(leader, nodes))).filter(|next| !matches!(next, Next::Wait(_)));
+            let next = Some(decide(&name(me), service, &statuses(leader, nodes)))
+                .filter(|next| !matches!(next, Next::Wait(_)));
             assert_eq!(next, expected, "{me} beside {nodes}");
         }
     }

@@ -23,9 +23,7 @@ pub enum StoreError {
     UnknownFormat { file: String, found: u32, known: u32 },
     #[error("the log was closed while its disk was full ({space}): pending writes were dropped")]
     Full { space: DiskSpace },
-    #[error(
-        "{file}: {why}. {DAMAGED_LOG}. {REBUILDS_ITSELF}"
-    )]
+    #[error("{file}: {why}. {DAMAGED_LOG}. {REBUILDS_ITSELF}")]
     Corrupt { file: String, why: String },
     #[error("there is no log in this directory")]
     NoLog,
@@ -33,9 +31,7 @@ pub enum StoreError {
     RebuildInterrupted,
     #[error("this log belongs to the cluster {found}, not to {wanted}")]
     OtherCluster { found: Name, wanted: Name },
-    #[error(
-        "{file} exists, but the metadata file `meta` is missing. {DAMAGED_LOG}. {REBUILDS_ITSELF}"
-    )]
+    #[error("{file} exists, but the metadata file `meta` is missing. {DAMAGED_LOG}. {REBUILDS_ITSELF}")]
     NoMetadata { file: String },
 }
 

@@ -83,8 +83,14 @@ fn raft_messages_keep_their_bytes() {
         ("snapshot_installed", of_openraft(SnapshotResponse::<LogTypes> { vote: vote(3) })),
         ("transfer", of_openraft(TransferLeaderRequest::<LogTypes>::new(vote(3), 2, Some(id(8))))),
         ("transferred", transferred(Ok(()))),
-        ("transfer_vote_changed", transferred(Err(TransferLeaderError::VoteChanged { expected: vote(3), actual: vote(4) }))),
-        ("transfer_not_flushed", transferred(Err(TransferLeaderError::LogNotFlushed { expected: Some(id(8)), actual: None }))),
+        (
+            "transfer_vote_changed",
+            transferred(Err(TransferLeaderError::VoteChanged { expected: vote(3), actual: vote(4) })),
+        ),
+        (
+            "transfer_not_flushed",
+            transferred(Err(TransferLeaderError::LogNotFlushed { expected: Some(id(8)), actual: None })),
+        ),
         ("append_conflict_with_hint", appended(conflict(Some(ConflictHint::new(vec![id(1), id(3)]))))),
     ];
     let found = samples.map(|(name, bytes)| format!("{name} {}", hex(&bytes.0)));

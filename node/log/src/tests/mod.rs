@@ -2,6 +2,7 @@
 
 mod crash;
 mod damage;
+mod first_request;
 mod full_disk;
 mod journal;
 mod machine;
@@ -9,7 +10,6 @@ mod members;
 mod messages;
 mod model;
 mod rebuild;
-mod first_request;
 mod snapshot;
 mod startup;
 mod store;

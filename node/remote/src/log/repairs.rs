@@ -29,8 +29,10 @@ impl RemoteLog {
     /// Gives news to the log nodes, and returns what they know.
     pub async fn exchange_repairs(&self, news: Repairs) -> Exchanged {
         let (call, deadline, nodes) = (LogRepairs { news }, self.env.now() + ANSWER_WITHIN, self.nodes());
-        let mut asked: FuturesUnordered<_> = nodes.iter().map(|node| self.ask_one(&node.node, &call, deadline)).collect();
-        let mut exchanged = Exchanged { repairs: Repairs::default(), answers: 0, shortfall: Some(super::no_log_node()) };
+        let mut asked: FuturesUnordered<_> =
+            nodes.iter().map(|node| self.ask_one(&node.node, &call, deadline)).collect();
+        let mut exchanged =
+            Exchanged { repairs: Repairs::default(), answers: 0, shortfall: Some(super::no_log_node()) };
         while let Some(answer) = asked.next().await {
             match answer {
                 Ok(repairs) => {

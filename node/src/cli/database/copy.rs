@@ -175,7 +175,7 @@ fn print(Args { source, target, report, .. }: &Args, read: Version, copied: Copi
     ));
     if first != version {
         eprintln!(
-            "the copy was too large to be validated in memory, so `{target}` had no shapes from version {first} until then"
+            "the copy was too large to be validated in memory, so it was committed at version {first}, and validated afterwards"
         );
     }
     eprintln!("to undo this: {undo}");

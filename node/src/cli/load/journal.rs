@@ -8,6 +8,7 @@ use anyhow::Result;
 use beam_client::{Client, LoadId, Version};
 use beam_rdf::batch::Mark;
 use beam_rdf::read::Options;
+use beam_wire::{Epoch, LogIndex};
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -86,6 +87,11 @@ impl Journal {
     /// The number in the labels of the next file's blank nodes, if some of them may be loaded.
     pub fn file_number(&self) -> Option<u64> {
         self.record.file_number
+    }
+
+    /// A version that includes all that is loaded.
+    pub fn version(&self) -> Option<Version> {
+        self.record.version.map(|(epoch, index)| Version { epoch: Epoch(epoch), index: LogIndex(index) })
     }
 
     /// The name of the load in the history.

@@ -25,6 +25,8 @@ const POLL: Duration = Duration::from_millis(250);
 const AFTER_FAILURE: Duration = Duration::from_secs(2);
 /// A position that has moved without a change is committed so often. A quiet feed would otherwise outgrow its history.
 const IDLE_COMMIT: Duration = Duration::from_secs(60);
+/// How often a follower without work reads its position. A restore or a recovery may have put that back.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// A follower says what it waits for after so many polls, which take ten seconds.
 const POLLS_UNTIL_NOTE: u64 = 40;
 
@@ -187,8 +189,17 @@ impl<'a> Follower<'a> {
 
         let mut polls = 0;
         let mut is_failing = false;
+        let mut checked = env.now();
         loop {
-            let next = self.step().await.unwrap_or_else(Next::Failure);
+            let mut next = self.step().await.unwrap_or_else(Next::Failure);
+            let is_idle = matches!(next, Next::Nothing | Next::Awaited(_));
+            if is_idle && (self.at_end == AtEnd::Stop || is_failing || env.now() >= checked + CHECK_EVERY) {
+                checked = env.now();
+                next = self
+                    .has_moved()
+                    .await
+                    .map_or_else(Next::Failure, |has_moved| if has_moved { Next::More } else { next });
+            }
             if !matches!(next, Next::Failure(_)) && std::mem::take(&mut is_failing) {
                 note(format_args!("following {} again", self.name));
             }
@@ -267,7 +278,11 @@ impl<'a> Follower<'a> {
         if stored == self.stored {
             return Ok(false);
         }
-        self.at = stored_of(stored.as_deref())?.map(|stored| stored.at);
+        let (before, found) = (stored_of(self.stored.as_deref())?, stored_of(stored.as_deref())?);
+        if found.as_ref().map(|found| found.batch) < before.map(|before| before.batch) {
+            note(format_args!("the database has lost patches of {}, which are applied again", self.name));
+        }
+        self.at = found.map(|found| found.at);
         self.stored = stored;
         Ok(true)
     }

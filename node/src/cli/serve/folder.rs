@@ -1,6 +1,5 @@
 //! The folder of a database: its topology file, and beside it `beam-data` with certificates and the data of its node.
 
-use beam_wire::topology::Additions;
 use super::state::State;
 use crate::cli::connect::topology_at;
 use crate::cli::logging::note;
@@ -13,6 +12,7 @@ use crate::node::FromBackup;
 use anyhow::{Context, Result, bail, ensure};
 use beam_control::telemetry::audit::Audit;
 use beam_wire::Name;
+use beam_wire::topology::Additions;
 use beam_wire::topology::{Node, Topology};
 use std::fs;
 use std::io::ErrorKind;
@@ -68,7 +68,14 @@ impl Folder {
             Some(text) => Topology::parse(text, &name)?,
             None => self.topology.clone(),
         };
-        let started = Local::start_one((topology, Additions::load(&self.file)?), &self.data, self.node.name.clone(), backup, audit).await;
+        let started = Local::start_one(
+            (topology, Additions::load(&self.file)?),
+            &self.data,
+            self.node.name.clone(),
+            backup,
+            audit,
+        )
+        .await;
         let hint = format!("Stop what uses the port, or change the address of {} in {name}", self.node.name);
         let cluster = started.map_err(|error| with_port_hint(error, hint))?;
         // Only now is it certain that the port was not in use by `beam node` with this very data.

@@ -1,6 +1,5 @@
 //! `beam topology add` and `remove`: change the datacenters of a topology file. Running nodes follow their copies of it.
 
-use beam_wire::topology::Additions;
 use super::init::machine;
 use super::report_written;
 use crate::cli::connect::topology_at;
@@ -9,6 +8,7 @@ use crate::local::edit;
 use crate::local::template::{self, Kind, Machine};
 use anyhow::{Context, Result, ensure};
 use beam_wire::Name;
+use beam_wire::topology::Additions;
 use beam_wire::topology::{Address, read_text};
 use std::fs;
 use std::net::SocketAddr;

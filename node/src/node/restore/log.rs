@@ -91,7 +91,11 @@ pub async fn add_members(start: &Start) -> Result<()> {
 /// The log nodes that vote. Spares and those of read regions add themselves to the log.
 fn members(start: &Start) -> Vec<LogNode> {
     let spares = start.live.additions().log_spares;
-    log_options(&start.topology, &start.node).members.into_iter().filter(|member| !spares.contains(&member.node)).collect()
+    log_options(&start.topology, &start.node)
+        .members
+        .into_iter()
+        .filter(|member| !spares.contains(&member.node))
+        .collect()
 }
 
 /// One attempt at a change. The topology asks for these members, so the change is forced, as it is in a new cluster.

@@ -136,7 +136,11 @@ impl Holdings {
             )));
         }
         let on_disk = |view: &Holding| Identity::read(&Holdings::directory_of(directory, view.number)).ok()?.serves();
-        match holdings.views.iter().find(|view| on_disk(view).is_some_and(|serves| !serves.is_empty() && serves != view.serves)) {
+        match holdings
+            .views
+            .iter()
+            .find(|view| on_disk(view).is_some_and(|serves| !serves.is_empty() && serves != view.serves))
+        {
             Some(view) => Holdings::rebuild(directory, &format!("view {} holds other ranges", view.number)).map(Some),
             None => Ok(Some(holdings)),
         }

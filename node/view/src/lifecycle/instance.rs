@@ -1,11 +1,11 @@
 //! One view of a node: starts its tasks, and stops them.
 
-use crate::maintenance::compare::compare_regularly;
 use super::log_entries::{Follower, log_entries};
 use super::options::{ClusterContext, ViewOptions};
 use super::run::Lifecycle;
 use crate::apply::Applied;
 use crate::error::{ViewError, caught};
+use crate::maintenance::compare::compare_regularly;
 use crate::maintenance::erase::finish_erasures;
 use crate::maintenance::merge::merge_regularly;
 use crate::maintenance::prune::prune_regularly;

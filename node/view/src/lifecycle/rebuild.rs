@@ -4,13 +4,13 @@
 //! Views that were cut off from the log together also lag together. Each still answers for earlier versions, but none
 //! can replace another. So only those replicas count from whose position the log continues.
 
-use beam_wire::message::repairs::Action;
 use super::options::ClusterContext;
 use super::retained::RetainedLog;
 use crate::status::SharedStatus;
 use beam_remote::copy::replicas;
 use beam_remote::view::{View, Views};
 use beam_wire::env::Env;
+use beam_wire::message::repairs::Action;
 use beam_wire::message::view::{Served, ViewState};
 use beam_wire::{LogIndex, Name};
 use std::fmt;
@@ -79,7 +79,11 @@ pub async fn wait_for_source(
     loop {
         let log = RetainedLog::ask(env, &cluster.log, status.epoch()).await;
         let of_replicas = || can_replicas_replace(&views.table(), &cluster.node, status.serves(), &log);
-        let source = log.node_with(from).cloned().map(RebuildSource::Log).or_else(|| of_replicas().then_some(RebuildSource::Replicas));
+        let source = log
+            .node_with(from)
+            .cloned()
+            .map(RebuildSource::Log)
+            .or_else(|| of_replicas().then_some(RebuildSource::Replicas));
         if let Some(RebuildSource::Log(_)) = source {
             // If reading from that node fails, the view is back here at once. The pause prevents a busy loop.
             env.sleep(PAUSE).await;

@@ -26,7 +26,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// Never returns.
 pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<SharedStatus>, current: CurrentService) {
-    let interval = || cluster.directory.topology().map_or_else(Additions::default, |topology| topology.additions()).compare_every;
+    let interval =
+        || cluster.directory.topology().map_or_else(Additions::default, |topology| topology.additions()).compare_every;
     // Replicas that have started together take different turns.
     let share = 0.75 + env.random_below(250) as f64 / 1000.0;
     let mut compared = env.now();
@@ -34,7 +35,8 @@ pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<Sh
         env.sleep(LOOK_EVERY).await;
         let is_due = env.now() - compared >= interval().mul_f64(share);
         // A fresh copy has a comparison of its own, which also suspects its source.
-        let is_settled = status.state() == ViewState::Serving && current.get().is_some_and(|service| !service.store.awaits_comparison());
+        let is_settled = status.state() == ViewState::Serving
+            && current.get().is_some_and(|service| !service.store.awaits_comparison());
         if is_due && is_settled {
             compare(&env, &cluster, &status).await;
             compared = env.now();
@@ -49,7 +51,9 @@ async fn compare(env: &Env, cluster: &ClusterContext, status: &SharedStatus) {
         return;
     }
 
-    let is_own = |finding: &&Finding| matches!(finding.what, What::Live | What::Verdicts) && finding.between.contains(&cluster.node);
+    let is_own = |finding: &&Finding| {
+        matches!(finding.what, What::Live | What::Verdicts) && finding.between.contains(&cluster.node)
+    };
     let findings = Vec::from_iter(report.findings.iter().filter(is_own));
     let suspects = BTreeSet::from_iter(report.findings.iter().flat_map(|finding| &finding.wrong));
     let trusted: Vec<View> = views.table().iter().filter(|view| !suspects.contains(&view.node)).cloned().collect();

@@ -56,10 +56,7 @@ async fn finish(service: &ViewService, erasures: Vec<LogIndex>) -> Result<(), Ca
     let oldest = given_up.iter().map(|(_, oldest)| *oldest).max().unwrap_or_default();
 
     let store = service.store.clone();
-    let noted = service.env.blocking(move || {
-        store.remove_damaged()?;
-        erasures.into_iter().try_for_each(|index| store.finish_erasure(index))
-    });
+    let noted = service.env.blocking(move || erasures.into_iter().try_for_each(|index| store.finish_erasure(index)));
     noted.await.map_err(|error| service.refuse(error.into()))?;
     tracing::info!("this view has erased what was deleted up to entry {oldest}");
     Ok(())
@@ -99,6 +96,8 @@ async fn remove_given_up(service: &ViewService, erasure: Erasure, applied: LogIn
         true => CallError::later(beam_wire::Code::Storage, 1000, format!("erasing needs free disk space: {error}")),
         false => service.refuse(error.into()),
     };
+    let of_task = store.clone();
+    env.blocking(move || of_task.remove_damaged()).await.map_err(|error| refuse(error.into()))?;
     loop {
         let snapshot = store.snapshot();
         let checkpoint = service.read(move || checkpoint::version(&snapshot)).await.map_err(refuse)?;

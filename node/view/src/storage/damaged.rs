@@ -24,7 +24,9 @@ impl Store {
             }
             fs::create_dir(&kept)?;
             // Without the first, a start discards the others.
-            [IDENTITY, ENGINE, SEGMENTS].iter().try_for_each(|name| disks.rename(&directory.join(name), &kept.join(name)))
+            [IDENTITY, ENGINE, SEGMENTS]
+                .iter()
+                .try_for_each(|name| disks.rename(&directory.join(name), &kept.join(name)))
         };
         keep().map_err(|why| OpenError::Io { directory: directory.into(), why })
     }

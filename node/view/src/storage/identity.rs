@@ -98,7 +98,8 @@ mod tests {
         let half = |number| Vec::from(Space::ALL.map(|space| Served { space, range: Range::partition(number, 2) }));
         let right = text_of(LAYOUT, &cluster, &half(0));
         let check = |text: &[u8], serves: &[Served]| {
-            let identity = Identity { text: Some(String::from_utf8_lossy(text).into_owned()), copy: Some(right.clone()) };
+            let identity =
+                Identity { text: Some(String::from_utf8_lossy(text).into_owned()), copy: Some(right.clone()) };
             identity.check(Path::new("view"), &cluster, serves)
         };
         assert!(matches!(check(right.as_bytes(), &half(1)), Err(OpenError::OtherView { .. })));

@@ -12,10 +12,10 @@
 //!
 //! `view.txt` is written last and removed first: without it, the other files are incomplete or discarded.
 
-use super::identity::Identity;
 use super::error::{OpenError, StorageError};
 use super::files::Files;
 use super::held::HeldRanges;
+use super::identity::Identity;
 use super::options::StoreOptions;
 use super::store::Store;
 use super::whole::Whole;

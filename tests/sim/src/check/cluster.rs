@@ -1,5 +1,6 @@
 //! The checks that look at the running cluster.
 
+use beam_wire::message::repairs::{Action, Record};
 use super::{Checker, Seen};
 use crate::chance::Chance;
 use crate::operator::{databases, operations, repair};
@@ -53,7 +54,7 @@ fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
     let peers = site.machines().len() + site.clients.len() + 3;
     let log_nodes = site.machines_that(|machine| machine.has(Role::Log)).len();
     let views = site.machines_that(|machine| machine.has(Role::View)).len();
-    let own = [(Role::Log, 28 + 17 * log_nodes), (Role::View, 27 + 4 * views), (Role::Api, 32)];
+    let own = [(Role::Log, 31 + 17 * log_nodes), (Role::View, 29 + 4 * views), (Role::Api, 32)];
     own.into_iter().filter(|(role, _)| machine.has(*role)).map(|(_, own)| own + 4 * peers).sum()
 }
 
@@ -94,6 +95,7 @@ pub async fn at_the_end(site: &Rc<Site>) {
         return site.recorder.violate(checker, text);
     }
     work_everywhere(site, None, Checker::Healing).await;
+    check_repairs(site).await;
     if site.scenario.has(Kind::Witness) || site.scenario.has(Kind::ReadRegion) {
         check_log_roles(site).await;
     }
@@ -115,6 +117,22 @@ pub async fn at_the_end(site: &Rc<Site>) {
         }
         site.recorder.count(Seen::DatacenterLostAtRest);
         lose_a_datacenter(site).await;
+    }
+}
+
+/// A node that repairs itself would hide a bug that damages its files, or that makes its view differ.
+async fn check_repairs(site: &Site) {
+    for Record { node, action, reason, .. } in &site.operator.log.repairs().await.records {
+        let has_bad_disk = |role| site.recorder.is_damaged(node.as_str(), role) || site.recorder.failed_disks.borrow().contains(node);
+        match action {
+            Action::RebuildLog if reason.contains("damaged") && !has_bad_disk(Role::Log) => {
+                site.recorder.violate(Checker::Durability, format!("{node} has a sound disk, but {reason}"));
+            }
+            Action::RebuildView if reason.contains("most replicas") && !has_bad_disk(Role::View) => {
+                site.recorder.violate(Checker::Checksums, format!("{node} has a sound disk, but {reason}"));
+            }
+            _ => {}
+        }
     }
 }
 

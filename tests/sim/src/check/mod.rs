@@ -45,6 +45,8 @@ pub enum Checker {
     Survival,
     /// While a majority of the datacenters and the links between them are sound, small requests there succeed within seconds.
     Isolation,
+    /// Without an operator, a cluster with spares becomes healthy again after each fault of one machine, and no repair lowers its safety.
+    Repairs,
     /// Clients get only errors that a fault explains.
     Errors,
     /// No call outlasts its time limit.

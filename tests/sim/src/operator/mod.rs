@@ -8,7 +8,7 @@ mod datacenters;
 pub mod disasters;
 pub mod operations;
 pub mod repair;
-mod topology;
+pub mod topology;
 
 use crate::site::Site;
 use anyhow::{Result, bail};
@@ -31,7 +31,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 pub struct Operator {
     pub client: Client,
-    nodes: Nodes,
+    pub nodes: Nodes,
     pub log: RemoteLog,
     home: Name,
     /// The operator changes one thing at a time.
@@ -57,6 +57,7 @@ impl Operator {
         let (status, (node, load), checks, quarantined, metrics, vitals, backups) = tokio::try_join!(biased;
             client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), client.vitals(), backups
         )?;
+        let repairs = client.repairs().await?;
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = site.env.unix_time();
         let expiring: Vec<_> =

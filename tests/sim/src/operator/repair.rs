@@ -1,5 +1,6 @@
 //! After the faults: the operator runs `beam status` again and again, and does what it says.
 
+use beam_wire::Timestamp;
 use super::disasters::recover;
 use super::operations::{add_log_node, renew_certificates, repartition};
 use crate::check::Checker;
@@ -62,9 +63,6 @@ async fn follow_remedies(site: &Rc<Site>) -> Result<(), String> {
     let mut reported = String::new();
     loop {
         site.env.sleep(LOOK_EVERY).await;
-        for machine in site.machines() {
-            read_refusal(site, &machine).await;
-        }
         let looked = site.operator.health(site).await;
         let findings = looked
             .map(|health| Vec::from_iter(health.findings.into_iter().filter(|finding| !is_by_design(site, finding))));
@@ -126,13 +124,6 @@ fn is_by_design(site: &Site, finding: &Finding) -> bool {
     matches!(finding.cause, Cause::SinglePointOfFailure { .. })
         && site.topology().datacenters.len() < 3
         && !matches!(finding.remedy, Some(Remedy::AddMembers { .. }))
-}
-
-/// A node whose log is damaged does not start, and says to rebuild the log.
-async fn read_refusal(site: &Site, machine: &Rc<Machine>) {
-    if machine.refusal.borrow().as_ref().is_some_and(|why| why.contains("beam log rebuild")) {
-        rebuild_damaged_log(site, machine).await;
-    }
 }
 
 async fn rebuild_damaged_log(site: &Site, machine: &Rc<Machine>) {
@@ -233,6 +224,10 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
                     machine.stop();
                 }
             }
+        }
+        Remedy::ResumeRepairs => {
+            let news = operator.log.repairs().await.resume(Timestamp::from_unix(site.env.unix_time()));
+            operator.log.exchange_repairs(news).await.shortfall.map_or(Ok(()), Err)?;
         }
         Remedy::CheckLoad(node) => machine(node)?.host.set_work(FAST),
         Remedy::DecideBackup(..) => crate::backups::take_over(site).await?,

@@ -81,7 +81,7 @@ async fn add_read_region(site: &Rc<Site>, event: &Event, chance: &Chance) -> Res
 }
 
 /// Copies the topology to one machine after the other, so that nodes run with different ones for a while.
-pub(super) async fn hand_out(site: &Site, chance: &Chance) -> Result<()> {
+pub async fn hand_out(site: &Site, chance: &Chance) -> Result<()> {
     site.cluster.borrow().reload_topology()?;
     for machine in site.machines() {
         machine.reload_topology(site)?;

@@ -9,7 +9,7 @@ const FIRST_FAULTS_MAX: usize = 40;
 
 macro_rules! kinds {
     (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;
-     datacenters: $($move:ident),+; drills: $($drill:ident),+; databases: $($database:ident),+; shared_bucket: $($shared:ident),+;) => {
+     datacenters: $($move:ident),+; drills: $($drill:ident),+; alone: $($alone:ident),+; databases: $($database:ident),+; shared_bucket: $($shared:ident),+;) => {
         /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`], [`crate::drills`] and
         /// [`crate::shared_bucket`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
@@ -20,6 +20,7 @@ macro_rules! kinds {
             $($change,)+
             $($move,)+
             $($drill,)+
+            $($alone,)+
             $($database,)+
             $($shared,)+
         }
@@ -36,7 +37,7 @@ macro_rules! kinds {
             pub const OF_SHARED_BUCKET: &[Kind] = &[$(Kind::$shared),+];
             pub const ALL: &[Kind] = &[
                 $(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change,)+ $(Kind::$move,)+
-                $(Kind::$drill,)+ $(Kind::$database,)+ $(Kind::$shared,)+
+                $(Kind::$drill,)+ $(Kind::$alone,)+ $(Kind::$database,)+ $(Kind::$shared,)+
             ];
         }
     };
@@ -59,6 +60,8 @@ kinds! {
         AddDatacenter, ReplaceDatacenter, RetireDatacenter;
     drills:
         GreedyLoad, SickLeaderLinks, PassingFileErrors, FillingViews;
+    alone:
+        Wear;
     databases:
         RecreateDatabase, UndoDrop, CopyDatabase;
     shared_bucket:

@@ -70,6 +70,10 @@ impl Scenario {
             return Scenario::with_shared_bucket(seed, events, length);
         }
 
+        if seed % 25 == 7 {
+            return Scenario::of_wear(seed);
+        }
+
         let topology = topology::draw(&Chance::new(seed, "topology"));
         let chance = Chance::new(seed, "scenario");
         // Some timers of nodes take minutes: leases on images and entries of DNS expire, and views prune their past.
@@ -101,6 +105,30 @@ impl Scenario {
             fragile_log: draw_fragile(seed, &topology, Role::Log),
             fragile_view: draw_fragile(seed, &topology, Role::View),
             last_loss: Some(last_loss).filter(|_| topology.datacenters.len() >= 3),
+            topology,
+        }
+    }
+
+    /// A cluster that gets spares, and then no operator.
+    fn of_wear(seed: u64) -> Scenario {
+        let chance = Chance::new(seed, "scenario");
+        let topology = topology::smallest(chance.pick(&[3, 3, 5]), chance.pick(&[1, 2]), topology::Roles::Separate, &chance);
+        let length = chance.ms(200_000..=900_000);
+        Scenario {
+            seed,
+            loss: 0.0,
+            length,
+            events: vec![Event { number: 0, kind: Kind::Wear, at: Duration::ZERO, lasts: length }],
+            planned: vec![Kind::Wear],
+            programs: programs::draw(seed, Job::ALL, topology.datacenters.len(), length / 30),
+            claim_pause: None,
+            has_indexes: false,
+            has_databases: false,
+            refuses_cuts: false,
+            history: None,
+            fragile_log: draw_fragile(seed, &topology, Role::Log),
+            fragile_view: draw_fragile(seed, &topology, Role::View),
+            last_loss: Some(LastLoss::AtRest),
             topology,
         }
     }

@@ -98,6 +98,7 @@ impl Machine {
     pub fn reload_topology(&self, site: &Site) -> Result<(), NotReloaded> {
         if let Some(topology) = &*self.topology.borrow() {
             topology.set(topology.get().reload(&site.topology(), std::slice::from_ref(&self.name))?.topology);
+            topology.set_additions(site.cluster.borrow().additions.clone());
         }
         Ok(())
     }
@@ -171,7 +172,7 @@ impl Machine {
             self.must_stop.set(false);
             site.recorder.note(&self.name, "starts");
             let options = self.options(&site);
-            let topology = LiveTopology::new(options.topology.clone());
+            let topology = site.cluster.borrow().following(options.topology.clone());
             self.topology.replace(Some(topology.clone()));
             let started = env.tasks().spawn_raw(Node::start_following(env.clone(), options, topology)).await;
             self.refusal.replace(None);

@@ -1,9 +1,14 @@
 //! Clusters that heal and change by themselves: with a witness, a read region, spares, and a topology that changes while nodes run.
 
+mod damage;
+mod placement;
 mod read_regions;
 mod spares;
+mod voters;
 mod witnesses;
 
+use beam_wire::topology::Additions;
+use beam_wire::Timestamp;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
 use beam_control::health::{Health, Reports, diagnose};
@@ -13,7 +18,7 @@ use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_tests::{SimCluster, seconds};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::message::log::{Change, Plan};
+use beam_wire::message::log::{Apply, Change, Plan};
 use beam_wire::{ClientRole, LogIndex, Role};
 use std::time::Duration;
 
@@ -53,7 +58,15 @@ struct Site {
 impl Site {
     /// Returns once `beam status` says HEALTHY.
     async fn start(world: SimWorld, topology: TopologyBuilder) -> Result<Site> {
-        let mut cluster = SimCluster::start(world, 0.0, |standard| *standard = topology.build()).await?;
+        Site::start_with(world, topology, Additions::default()).await
+    }
+
+    async fn start_with(world: SimWorld, topology: TopologyBuilder, additions: Additions) -> Result<Site> {
+        let mut cluster = SimCluster::prepare(world, 0.0, |standard| *standard = topology.build())?;
+        cluster.additions = additions;
+        for node in &cluster.topology.clone().nodes {
+            cluster.start_node(&node.name).await?;
+        }
         let (env, datacenters) = (cluster.env(), cluster.topology.datacenters.clone());
         let client = cluster.client(&name("va"), &datacenters, ClientRole::Admin).await?;
         let log = cluster.log(&name("va"))?;
@@ -74,7 +87,7 @@ impl Site {
             checks: Some(&checks),
             log: &[],
             vitals: &[],
-            repairs: &Default::default(),
+            repairs: &client.repairs().await?,
             expiring: &[],
             configs: &[],
             quarantined: &[],
@@ -130,6 +143,27 @@ impl Site {
             members.iter().map(|m| format!("{}{}", m.node, if m.voter { "" } else { "?" })).collect();
         names.sort();
         Ok(names.join(" "))
+    }
+
+    /// The automatic repairs so far, without the moves of the leader.
+    async fn repairs(&self) -> Result<Vec<String>> {
+        let sentences = self.client.repairs().await?.records.iter().map(beam_control::repairs::sentence).collect::<Vec<_>>();
+        Ok(sentences.into_iter().filter(|sentence| !sentence.starts_with("move the leader")).collect())
+    }
+
+    /// As `beam repairs pause`, or `beam repairs resume` without a duration.
+    async fn pause_repairs(&self, duration: Option<Duration>) -> Result<()> {
+        let (known, now) = (self.log.repairs().await, Timestamp::from_unix(self.env.unix_time()));
+        let news = duration.map_or(known.resume(now), |duration| known.pause(now.after(duration)));
+        self.log.exchange_repairs(news).await.shortfall.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    async fn change(&self, change: Change) -> Result<()> {
+        let deadline = self.env.now() + PATIENCE;
+        let seen = self.log.change(&change, None, deadline).await?.plan.at;
+        let reply = self.log.change(&change, Some(Apply { seen, force: false }), deadline).await?;
+        ensure!(reply.done.is_some(), "{:?}", reply.plan);
+        Ok(())
     }
 
     /// Why the leader never makes a change, not even with `--force`.

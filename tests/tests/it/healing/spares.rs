@@ -11,7 +11,7 @@ use beam_testbed::{TopologyBuilder, name, partition};
 use beam_tests::{seconds, with_large_stack};
 use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::message::log::{Apply, Change};
+use beam_wire::message::log::Change;
 use std::sync::Arc;
 
 const SPARE_AFTER_SECONDS: u64 = 20;
@@ -48,16 +48,16 @@ async fn takeover(world: SimWorld) -> Result<()> {
     site.env.sleep(seconds(SPARE_AFTER_SECONDS - 5)).await;
     let health = site.health().await?;
     assert_eq!((spares(&health), health.is_fully_replicated), (vec!["spare-a:".into(), "spare-b:".into()], false));
-    let health = site.until("the replica is restored", |health| health.is_fully_replicated).await?;
-    let advice = findings(&health);
-    assert!(advice.contains("view va-3 does not respond") && !advice.contains("repartition 2"), "{advice}");
-    assert!(advice.contains("spare spare-a has taken over partition 2/2"), "{advice}");
+    assert_eq!(site.healthy().await?.replaced, [name("va-3")].into());
+    let expected = "replace view va-3 by spare spare-a, for partition 2/2: it has not responded for 20s";
+    assert_eq!(site.repairs().await?, [expected]);
     site.write_until_truncated("log-va").await?;
 
     site.cluster.kill_node(&name("spare-a"), Loss::Unsynced).await;
+    site.cluster.wipe_view(&name("spare-a"))?;
     site.cluster.start_node(&name("spare-a")).await?;
-    let health = site.until("the spare is back with its view", |health| health.is_fully_replicated).await?;
-    assert_eq!(spares(&health), ["spare-a:2/2", "spare-b:"], "one spare is enough");
+    let health = site.until("the spare has copied its view again", |health| health.is_fully_replicated).await?;
+    assert_eq!(spares(&health), ["spare-b:"], "one spare is enough");
 
     // The operator accepts the loss, and no node restarts.
     site.cluster.retire_node(&name("va-3")).await;
@@ -92,38 +92,35 @@ async fn waiting(world: SimWorld) -> Result<()> {
     let plan = plan(Layout { partitions: "3".parse()?, replicas: 2 }, &reports);
     assert_eq!((plan.impossible, plan.targets.len()), (None, 5));
 
-    change(&site, Change::Drain { datacenter: name("va") }).await?;
+    site.change(Change::Drain { datacenter: name("va") }).await?;
     site.cluster.kill_node(&name("va-2"), Loss::Unsynced).await;
     site.cluster.kill_node(&name("spare-a"), Loss::Unsynced).await;
     site.env.sleep(seconds(3 * SPARE_AFTER_SECONDS)).await;
     let health = site.health().await?;
     assert_eq!(spares(&health), ["spare-b:"]);
     assert!(findings(&health).contains("view spare-a does not respond"));
-    change(&site, Change::Return { datacenter: name("va") }).await?;
-    site.until("the next spare has taken over", |health| spares(health) == ["spare-b:1/2"]).await?;
+    site.change(Change::Return { datacenter: name("va") }).await?;
+    site.until("the next spare has taken over", |health| health.replaced == [name("va-2")].into()).await?;
 
-    // The replica returns. Nothing is deleted, and a spare is free again once its disk is empty.
+    // The replica returns as a spare, stays one over a restart, and takes over in its turn.
     site.cluster.return_datacenter(&name("va")).await?;
-    let health = site.healthy().await?;
-    assert_eq!((spares(&health), health.spares[1].is_needed), (vec!["spare-a:".into(), "spare-b:1/2".into()], false));
-    site.cluster.kill_node(&name("spare-b"), Loss::Nothing).await;
-    site.cluster.wipe_view(&name("spare-b"))?;
-    site.cluster.start_node(&name("spare-b")).await?;
-    site.until("both are free", |health| spares(health) == ["spare-a:", "spare-b:"]).await?;
+    let are_free = |health: &Health| health.findings.is_empty() && spares(health) == ["va-2:", "spare-a:"];
+    site.until("the replica is a spare", are_free).await?;
+    site.cluster.kill_node(&name("va-2"), Loss::Unsynced).await;
+    site.cluster.start_node(&name("va-2")).await?;
+    site.env.sleep(seconds(SPARE_AFTER_SECONDS)).await;
+    site.until("it is still a spare", are_free).await?;
+    for node in ["spare-a", "spare-b"] {
+        site.cluster.kill_node(&name(node), Loss::Unsynced).await;
+    }
+    site.until("it has taken over", |health| health.replaced == [name("spare-b")].into() && health.is_fully_replicated).await?;
+    site.check_facts(&site.client).await?;
 
     // A replica that is declared a spare by mistake keeps its data.
-    site.cluster.kill_node(&name("va-2"), Loss::Nothing).await;
+    site.cluster.kill_node(&name("va-3"), Loss::Nothing).await;
     let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
-    nodes.iter_mut().filter(|node| node.name == name("va-2")).for_each(|node| node.serves.clear());
-    let refusal = format!("{:#}", site.cluster.start_node(&name("va-2")).await.unwrap_err());
+    nodes.iter_mut().filter(|node| node.name == name("va-3")).for_each(|node| node.serves.clear());
+    let refusal = format!("{:#}", site.cluster.start_node(&name("va-3")).await.unwrap_err());
     assert!(refusal.contains("has the data of a view, but topology.toml makes this node a spare"), "{refusal}");
-    Ok(())
-}
-
-async fn change(site: &Site, change: Change) -> Result<()> {
-    let deadline = site.env.now() + PATIENCE;
-    let seen = site.log.change(&change, None, deadline).await?.plan.at;
-    let reply = site.log.change(&change, Some(Apply { seen, force: false }), deadline).await?;
-    anyhow::ensure!(reply.done.is_some(), "{:?}", reply.plan);
     Ok(())
 }

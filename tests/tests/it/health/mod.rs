@@ -123,5 +123,6 @@ stories! {
     the_backup_is_of_another_cluster: Cause::Backup { .. } => Some(Remedy::DecideBackup(..)),
     a_drill_has_failed: Cause::Backup { .. } => Some(Remedy::DrillBackup(_)),
     the_backups_cannot_be_listed_in_time: Cause::BackupsUnknown(_) => None,
+    a_view_is_rebuilt_too_often: Cause::RepairGivenUp(_) => Some(Remedy::ResumeRepairs),
     a_query_is_quarantined: Cause::QueryQuarantined(_) => Some(Remedy::AllowQuery(_)),
 }

@@ -1,5 +1,6 @@
 //! An operator who knows nothing but the remedies.
 
+use beam_wire::Timestamp;
 use super::site::{PATIENCE, Site, text};
 use anyhow::{Context, Result, ensure};
 use beam_backup::fill::fill;
@@ -166,6 +167,10 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
         Remedy::DecideBackup(..) => site.cluster.forget_backup().await?,
         Remedy::AwaitBase => site.store.cut_after(None),
         Remedy::DrillBackup(_) => site.drill().await?,
+        Remedy::ResumeRepairs => {
+            let news = site.log.repairs().await.resume(Timestamp::from_unix(site.env.unix_time()));
+            site.log.exchange_repairs(news).await.shortfall.map_or(Ok(()), Err)?;
+        }
         Remedy::AllowQuery(fingerprint) => {
             let (mut suspects, now) = (Suspects::default(), site.env.unix_time());
             suspects.merge(site.client.quarantined().await?, now);

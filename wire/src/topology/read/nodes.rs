@@ -13,7 +13,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::str::FromStr;
 
-pub(super) fn nodes(faults: &Faults<'_>, root: &mut Section<'_>, datacenters: &[Located<Name>], log_spares: &mut BTreeSet<Name>) -> Vec<Node> {
+pub(super) fn nodes(
+    faults: &Faults<'_>,
+    root: &mut Section<'_>,
+    datacenters: &[Located<Name>],
+    log_spares: &mut BTreeSet<Name>,
+) -> Vec<Node> {
     let known: Vec<&Name> = datacenters.iter().map(|dc| &dc.value).collect();
     let mut nodes: Vec<Node> = Vec::new();
     let mut taken: BTreeMap<SocketAddr, Name> = BTreeMap::new();
@@ -32,11 +37,15 @@ pub(super) fn nodes(faults: &Faults<'_>, root: &mut Section<'_>, datacenters: &[
     }
 
     log_spares.extend(spares.iter().map(|spare| spare.value.clone()));
-    let voters = Vec::from_iter(nodes.iter().filter(|node| node.has_role(Role::Log) && !log_spares.contains(&node.name)));
+    let voters =
+        Vec::from_iter(nodes.iter().filter(|node| node.has_role(Role::Log) && !log_spares.contains(&node.name)));
     for Located { value: spare, span } in &spares {
         let Some(Node { datacenter, .. }) = nodes.iter().find(|node| node.name == *spare) else { continue };
         if voters.iter().all(|voter| voter.datacenter != *datacenter) {
-            faults.add(span, format!("`spare`: datacenter {datacenter} has no other log node that {spare} could replace"));
+            faults.add(
+                span,
+                format!("`spare`: datacenter {datacenter} has no other log node that {spare} could replace"),
+            );
         }
     }
     nodes
@@ -61,7 +70,12 @@ fn ranges(faults: &Faults<'_>, partitions: Option<Located<Vec<Located<Partition>
 }
 
 /// The node, with the position of its name. A spare log node is also added to `log_spares`.
-fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name], log_spares: &mut Vec<Located<Name>>) -> Option<Located<Node>> {
+fn node(
+    faults: &Faults<'_>,
+    mut section: Section<'_>,
+    known: &[&Name],
+    log_spares: &mut Vec<Located<Name>>,
+) -> Option<Located<Node>> {
     let name = section.required::<Name>("name");
     let datacenter = section.required::<Name>("datacenter");
     section.need("roles");
@@ -89,7 +103,9 @@ fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name], log_spar
             (Some(spare), _) if !roles.contains(&Role::Log) => {
                 faults.add(&spare.span, "`spare` is only valid for views and log nodes: api nodes need none");
             }
-            (Some(spare), Some(name)) => log_spares.push(Located { value: name.value.clone(), span: spare.span.clone() }),
+            (Some(spare), Some(name)) => {
+                log_spares.push(Located { value: name.value.clone(), span: spare.span.clone() })
+            }
             _ => {}
         }
         for (key, span) in what_views_hold {

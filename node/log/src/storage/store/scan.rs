@@ -5,8 +5,8 @@
 //! What a scan finds is a warning. The role stays in service until a reader needs the damaged entries: otherwise a scan could take
 //! the majority from a log that works.
 
-use crate::storage::error::REBUILDS_ITSELF;
 use super::LogStore;
+use crate::storage::error::REBUILDS_ITSELF;
 use crate::storage::error::StoreError;
 use beam_wire::message::log::SCAN_FOUND_DAMAGE;
 use std::time::Duration;

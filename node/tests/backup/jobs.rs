@@ -1,0 +1,99 @@
+//! Commands that run while their database is restored, and the writes of an old site in several databases.
+
+use super::Site;
+use beam_testbed::output::{fails, succeeds};
+use beam_testbed::{Process, eventually};
+use nix::sys::signal::Signal;
+use std::fs;
+
+impl Site {
+    fn back_up(&self) -> String {
+        let url = format!("file://{}/bucket", self.home.path().display());
+        succeeds(&self.run(&format!("backup {url}")));
+        url
+    }
+
+    fn lose_and_restore(&mut self, url: &str) {
+        self.node = None;
+        fs::remove_dir_all(self.home.path().join("data")).unwrap();
+        self.start(&format!("--restore-from {url}"));
+    }
+
+    fn write_file(&self, name: &str, text: &str) {
+        let path = self.home.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
+}
+
+#[test]
+fn a_load_of_several_files_fails_if_a_restore_has_taken_some() {
+    const FILES: usize = 600;
+    let mut site = Site::new(&[]);
+    site.start("");
+    let url = site.back_up();
+    (0..FILES).for_each(|n| site.write_file(&format!("files/{n:03}.nt"), &format!("<urn:s{n}> <urn:q> \"{n}\" .\n")));
+
+    let mut load = Process::spawn(site.command("load files").env("HOME", site.home.path())).unwrap();
+    load.wait_until("some files are loaded", |output| output.contains("003.nt")).unwrap();
+    load.signal(Signal::SIGSTOP).unwrap();
+    site.lose_and_restore(&url);
+    load.signal(Signal::SIGCONT).unwrap();
+    let ended = eventually("the load ends").sees_blocking(|| load.exit_status(), Option::is_some).unwrap().unwrap();
+    assert!(!ended.success() && load.output().contains("has lost facts of this load"), "{}", load.output());
+
+    succeeds(&site.command("load files").env("HOME", site.home.path()).output().unwrap());
+    let count = site.command("query --format csv").arg("SELECT (COUNT(*) AS ?n) { ?s <urn:q> ?o }").output().unwrap();
+    assert_eq!(succeeds(&count).lines().last(), Some(FILES.to_string().as_str()));
+}
+
+#[test]
+fn an_idle_follower_applies_again_what_a_restore_has_lost() {
+    let mut site = Site::new(&[]);
+    site.start("");
+    let patch = |value| format!("TX .\nA <urn:s> <urn:p> \"{value}\" .\nTC .\n");
+    site.write_file("patches/1.rdfp", &patch(1));
+    let _follower = Process::spawn(&mut site.command("patch --follow patches")).unwrap();
+    site.has("1");
+    let url = site.back_up();
+    site.write_file("patches/2.rdfp", &patch(2));
+    site.has("1 2");
+
+    site.lose_and_restore(&url);
+    site.has("1 2");
+}
+
+#[test]
+fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
+    let mut site = Site::new(&[]);
+    site.start("");
+    for name in ["written", "dropped", "replaced", "quiet", "erased"] {
+        succeeds(&site.run(&format!("database create {name}")));
+        site.insert_in(name, 1);
+    }
+    let fork = site.insert_in("default", 1);
+    let url = site.back_up();
+    for line in ["drop dropped --yes", "drop replaced --yes", "create replaced", "create created", "create brief", "drop brief --yes"] {
+        succeeds(&site.run(&format!("database {line}")));
+    }
+    for name in ["default", "written", "replaced", "created", "erased"] {
+        site.insert_in(name, 2);
+    }
+    succeeds(&site.run("erase --database erased --yes"));
+    let save = format!("backup diverged --since {fork} --into saved");
+    fails(&site.run(&save), 1, &["the changes of `erased` are NOT saved"]);
+    fails(&site.run(&save), 1, &["saved is not empty"]);
+
+    site.lose_and_restore(&url);
+    fails(&site.run("backup apply saved --yes"), 1, &["erased.rdfp is missing, so nothing was changed"]);
+    site.write_file("saved/erased.rdfp", "TX .\nA <urn:s> <urn:p> \"2\" .\nTC .\n");
+    assert!(!site.run("backup apply saved").status.success(), "a drop needs consent");
+    for _ in 0..2 {
+        succeeds(&site.run("backup apply saved --yes"));
+        for (name, values) in [("default", "1 2"), ("written", "1 2"), ("replaced", "2"), ("created", "2"), ("quiet", "1")] {
+            site.has_in(name, values);
+        }
+        let list = succeeds(&site.run("database list"));
+        assert!(!list.contains("dropped ") && !list.contains("brief"), "{list}");
+    }
+}
