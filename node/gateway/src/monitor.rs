@@ -252,7 +252,7 @@ impl Monitor {
             expiring: &expiring,
             configs: &configs?,
             vitals: &vitals?,
-            repairs: &repairs?,
+            repairs: &*repairs?,
             quarantined: &quarantined,
             topology: &self.current_topology(),
         };

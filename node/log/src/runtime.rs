@@ -89,6 +89,14 @@ impl openraft_rt::Instant for RaftInstant {
         raft_clock::now(tokio::time::Instant::now)
     }
 
+    fn checked_add(&self, duration: Duration) -> Option<Self> {
+        self.shown.checked_add(duration).map(|shown| RaftInstant { shown, ..*self })
+    }
+
+    fn checked_sub(&self, duration: Duration) -> Option<Self> {
+        self.shown.checked_sub(duration).map(|shown| RaftInstant { shown, ..*self })
+    }
+
     /// The age is in real time, because only metrics and their readers ask for it.
     fn elapsed(&self) -> Duration {
         self.real.elapsed()

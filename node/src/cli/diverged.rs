@@ -21,10 +21,8 @@ use beam_client::{Client, ClientError, FactChange, SETTINGS_GRAPH, Subset, When}
 use beam_fanout::Fanout;
 use beam_rdf::write::patch::PatchWriter;
 use beam_remote::log::RemoteLog;
-use beam_wire::database::Database;
 use beam_wire::env::Env;
 use beam_wire::message::condition::Receipt;
-use beam_wire::message::database::Databases;
 use beam_wire::message::log::{EpochStart, LogProve, shared_up_to};
 use beam_wire::message::ownership::RefusalKind;
 use beam_wire::{Code, Epoch, LogIndex, Term, Version};

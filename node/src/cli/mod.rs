@@ -15,6 +15,7 @@ mod completions;
 mod config;
 mod confirm;
 mod connect;
+mod consent;
 mod continuous;
 mod database;
 mod demo;

@@ -57,7 +57,10 @@ fn write_topology(file: &Path) -> Result<()> {
     template::write_example(file)?;
     let spare_after = format!("\n[log]\nspare_after = \"{}s\"\n", SPARE_AFTER.as_secs());
     let text = std::fs::read_to_string(file)?.replacen("\n[log]\n", &spare_after, 1);
-    let spare = format!("name = \"{SPARE}\"\ndatacenter = \"va\"\nroles = [\"log\"]\naddress = \"{}\"\nspare = true", free_address()?);
+    let spare = format!(
+        "name = \"{SPARE}\"\ndatacenter = \"va\"\nroles = [\"log\"]\naddress = \"{}\"\nspare = true",
+        free_address()?
+    );
     template::write(file, &format!("{text}\n[[node]]\n{spare}\n")).map(drop)
 }
 
@@ -67,12 +70,15 @@ impl Tour {
         let members = async || {
             let infos = self.client().status().await?.log.into_iter().filter_map(|log| log.status.ok());
             let members = infos.max_by_key(|info| (info.term, info.committed)).context("no log node responds")?.members;
-            let learners = Vec::from_iter(members.iter().filter(|member| !member.voter).map(|member| member.node.as_str()));
+            let learners =
+                Vec::from_iter(members.iter().filter(|member| !member.voter).map(|member| member.node.as_str()));
             ensure!(learners == [node], "the spare is not {node}");
             Ok(members)
         };
         self.until(async || members().await.map(drop)).await?;
-        let mut voters = Vec::from_iter(members().await?.into_iter().filter(|member| member.voter).map(|member| member.node.to_string()));
+        let mut voters = Vec::from_iter(
+            members().await?.into_iter().filter(|member| member.voter).map(|member| member.node.to_string()),
+        );
         voters.sort();
         self.narrator.say(format_args!("The voters are {}. The spare is {node}.", voters.join(", ")));
         Ok(())

@@ -1,13 +1,12 @@
 //! The steps of the demo, and what each of them prints.
 
-use crate::local::LocalOptions;
-use beam_wire::topology::{Additions, Topology};
 use super::narrator::{MARGIN, Narrator};
 use super::question::Question;
 use super::traffic::{self, Ledger, Traffic};
 use super::{Data, checks, place, sample, topology_file};
 use crate::load::load;
 use crate::local::Local;
+use crate::local::LocalOptions;
 use crate::local::template::write_example;
 use crate::local::wan::{Lab, Wan};
 use anyhow::{Context, Result, ensure};
@@ -16,6 +15,7 @@ use beam_rdf::batch::batches;
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
+use beam_wire::topology::{Additions, Topology};
 use beam_wire::{Name, Position};
 use futures::future::{join_all, try_join_all};
 use indicatif::HumanCount;

@@ -10,6 +10,7 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 const PAGE: &str = include_str!("../../../docs/recover/restore.md");
+const SAVED: [&str; 2] = ["diverged/default.rdfp", "diverged/databases.json"];
 const PATCH: &str = "diverged.rdfp";
 
 #[test]
@@ -41,7 +42,8 @@ fn a_fail_over_and_back_loses_no_write() {
 
     first.fence();
     succeeds(&first.shell(export));
-    first.send(PATCH, &second);
+    succeeds(&second.shell("mkdir diverged"));
+    SAVED.iter().for_each(|file| first.send(file, &second));
     succeeds(&second.shell(apply));
     second.has("1 2 3");
     assert!(second.facts() == expected, "the successor lacks changes of one site");
@@ -83,7 +85,7 @@ fn write_while_cut_off(site: &Site) {
 
 /// The difference of two exports has the same rows as the patch of an old site.
 fn without_history(old: &Site, variables: &[(&'static str, String)]) {
-    let patch = old.read(PATCH);
+    let patch = old.read(SAVED[0]);
     let fork = patch.split([' ', ',']).find(|word| word.starts_with("1.")).unwrap();
     let [follow, rest @ ..] = commands::<9>("If the fork is older than the history");
     let (exports, comparison) = rest.split_at(4);

@@ -3,7 +3,7 @@
 use super::Site;
 use beam_testbed::output::{fails, succeeds};
 use beam_testbed::{Process, eventually};
-use nix::sys::signal::Signal;
+use rustix::process::Signal;
 use std::fs;
 
 impl Site {
@@ -36,9 +36,9 @@ fn a_load_of_several_files_fails_if_a_restore_has_taken_some() {
 
     let mut load = Process::spawn(site.command("load files").env("HOME", site.home.path())).unwrap();
     load.wait_until("some files are loaded", |output| output.contains("003.nt")).unwrap();
-    load.signal(Signal::SIGSTOP).unwrap();
+    load.signal(Signal::STOP).unwrap();
     site.lose_and_restore(&url);
-    load.signal(Signal::SIGCONT).unwrap();
+    load.signal(Signal::CONT).unwrap();
     let ended = eventually("the load ends").sees_blocking(|| load.exit_status(), Option::is_some).unwrap().unwrap();
     assert!(!ended.success() && load.output().contains("has lost facts of this load"), "{}", load.output());
 
@@ -73,7 +73,14 @@ fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
     }
     let fork = site.insert_in("default", 1);
     let url = site.back_up();
-    for line in ["drop dropped --yes", "drop replaced --yes", "create replaced", "create created", "create brief", "drop brief --yes"] {
+    for line in [
+        "drop dropped --yes",
+        "drop replaced --yes",
+        "create replaced",
+        "create created",
+        "create brief",
+        "drop brief --yes",
+    ] {
         succeeds(&site.run(&format!("database {line}")));
     }
     for name in ["default", "written", "replaced", "created", "erased"] {
@@ -90,7 +97,9 @@ fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
     assert!(!site.run("backup apply saved").status.success(), "a drop needs consent");
     for _ in 0..2 {
         succeeds(&site.run("backup apply saved --yes"));
-        for (name, values) in [("default", "1 2"), ("written", "1 2"), ("replaced", "2"), ("created", "2"), ("quiet", "1")] {
+        for (name, values) in
+            [("default", "1 2"), ("written", "1 2"), ("replaced", "2"), ("created", "2"), ("quiet", "1")]
+        {
             site.has_in(name, values);
         }
         let list = succeeds(&site.run("database list"));

@@ -172,7 +172,13 @@ fn a_copy_with_shapes_may_exceed_the_memory_of_a_query(cluster: &Cluster) {
     cluster.file("many.nq", &String::from_iter((0..MANY_FACTS).map(line)));
     succeeds(&beam(cluster, "load many.nq --batch 500 --database shop"));
 
-    fails(&beam(cluster, "database copy shop staging --replace --yes"), 0, &["and validated afterwards"]);
+    let copied = beam(cluster, "database copy shop staging --replace --yes");
+    fails(&copied, 0, &["and validated afterwards"]);
+    let said = String::from_utf8_lossy(&copied.stderr);
+    let first = said.split("committed at version ").nth(1).and_then(|rest| rest.split(',').next()).unwrap();
+    let has_shapes = "ASK { GRAPH <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> { ?s ?p ?o } }";
+    let guarded = cluster.beam(&["query", has_shapes, "--database", "staging", "--at", first]);
+    assert_eq!(succeeds(&guarded).trim(), "true", "a copy that is killed here leaves the shapes");
     assert_eq!(content(cluster, "staging"), content(cluster, "shop"));
     fails(&cluster.beam(&["update", BREAKS_SHAPES, "--database", "staging"]), 1, &["at least 1"]);
 }

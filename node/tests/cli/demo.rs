@@ -78,3 +78,12 @@ fn three_disasters_lose_nothing() {
         ["a datacenter is lost", "DROP ALL", "all datacenters are lost"].map(|what| (Some(what), Some(0)))
     );
 }
+
+#[test]
+fn a_spare_replaces_a_voter() {
+    let output = home().run(&["demo", "--spare", "--wan", "none"]);
+    let tour = succeeds(&output);
+    let words =
+        ["replace voter log-va by spare spare-va", "The voters are log-ie, log-or, spare-va. The spare is log-va."];
+    assert!(words.iter().all(|words| tour.contains(words)), "{tour}");
+}

@@ -13,6 +13,7 @@ mod parquet;
 mod queries;
 mod remote;
 mod renewal;
+mod repairs;
 mod reports;
 mod serve;
 mod shapes;

@@ -1,9 +1,9 @@
 //! One run: a healthy cluster, then work and events at the same time, then healing, then the last checks.
 
-use crate::scenario::Kind;
 use crate::check::{self, Checker, Violation};
 use crate::operator::{databases, operations, repair};
 use crate::recorder::{Line, Recorder};
+use crate::scenario::Kind;
 use crate::scenario::{Event, Scenario};
 use crate::shared_bucket::SharedBucket;
 use crate::site::Site;

@@ -65,13 +65,18 @@ impl Wear<'_> {
                 let next = site.env.now() + event.lasts / rounds / 4;
                 let incident = round.swap_remove(chance.below(round.len()));
                 self.strike(incident).await.with_context(|| format!("{incident:?}"))?;
-                self.until("it is healthy", |health| health.replaced.is_empty()).await.with_context(|| format!("after {incident:?}"))?;
+                self.until("it is healthy", |health| health.replaced.is_empty())
+                    .await
+                    .with_context(|| format!("after {incident:?}"))?;
                 let datacenters = |voters: &[Rc<Machine>]| {
                     let mut all = Vec::from_iter(voters.iter().map(|voter| voter.datacenter.clone()));
                     all.sort();
                     all
                 };
-                ensure!(datacenters(&self.voters().await?) == datacenters(&voters), "{incident:?} has moved a vote elsewhere");
+                ensure!(
+                    datacenters(&self.voters().await?) == datacenters(&voters),
+                    "{incident:?} has moved a vote elsewhere"
+                );
                 site.env.sleep_until(next.min(end)).await;
             }
         }
@@ -84,10 +89,19 @@ impl Wear<'_> {
         site.edit_topology(|topology| topology.view.spare_after = Some(SPARE_AFTER));
         site.cluster.borrow_mut().additions.compare_every = Duration::from_secs(60);
         for datacenter in &topology.datacenters {
-            for role in [Role::Log, Role::View].into_iter().filter(|role| topology.nodes_in(datacenter).any(|node| node.has_role(*role))) {
+            for role in [Role::Log, Role::View]
+                .into_iter()
+                .filter(|role| topology.nodes_in(datacenter).any(|node| node.has_role(*role)))
+            {
                 let (name, datacenter) = (name(&format!("{datacenter}-spare-{role}")), datacenter.clone());
                 site.cluster.borrow_mut().additions.log_spares.extend((role == Role::Log).then(|| name.clone()));
-                site.add_machine(Node { name, datacenter, roles: vec![role], serves: Vec::new(), ..topology.nodes[0].clone() });
+                site.add_machine(Node {
+                    name,
+                    datacenter,
+                    roles: vec![role],
+                    serves: Vec::new(),
+                    ..topology.nodes[0].clone()
+                });
             }
         }
         hand_out(site, &self.chance).await?;
@@ -124,9 +138,15 @@ impl Wear<'_> {
                 let spare_off = spare.context("no takeover is recorded")?.cut_power(site, Loss::Unsynced).await;
                 drop(off);
                 site.env.sleep(TEMPTED_FOR).await;
-                ensure!(self.holds_view(&victim.name).await, "{} has given up its view while its spare is down", victim.name);
+                ensure!(
+                    self.holds_view(&victim.name).await,
+                    "{} has given up its view while its spare is down",
+                    victim.name
+                );
                 drop(spare_off);
-                let is_free = |health: &Health| health.spares.iter().any(|spare| spare.node == victim.name && spare.holds.is_empty());
+                let is_free = |health: &Health| {
+                    health.spares.iter().any(|spare| spare.node == victim.name && spare.holds.is_empty())
+                };
                 self.until("the replica is a spare", is_free).await?;
             }
             Incident::LogRots => {
@@ -137,7 +157,8 @@ impl Wear<'_> {
                 let before = aside()?;
 
                 let others = voters.iter().filter(|voter| voter.name != victim.name).take(voters.len() / 2);
-                let others_off = futures::future::join_all(others.map(|voter| voter.cut_power(site, Loss::Unsynced))).await;
+                let others_off =
+                    futures::future::join_all(others.map(|voter| voter.cut_power(site, Loss::Unsynced))).await;
                 drop(off);
                 site.env.sleep(TEMPTED_FOR).await;
                 ensure!(aside()? == before, "{} has given up its log while the others have no majority", victim.name);
@@ -162,7 +183,10 @@ impl Wear<'_> {
             match operator.health(self.site).await {
                 Ok(health) if health.findings.is_empty() && is_so(&health) => return Ok(health),
                 Ok(health) if env.now() >= give_up => {
-                    bail!("it is not so that {what}: {:?}", Vec::from_iter(health.findings.iter().map(ToString::to_string)))
+                    bail!(
+                        "it is not so that {what}: {:?}",
+                        Vec::from_iter(health.findings.iter().map(ToString::to_string))
+                    )
                 }
                 Err(error) if env.now() >= give_up => return Err(error),
                 _ => {}
@@ -172,13 +196,20 @@ impl Wear<'_> {
 
     async fn voters(&self) -> Result<Vec<Rc<Machine>>> {
         let infos = self.site.operator.log_infos(self.site, Duration::from_secs(2)).await;
-        let newest = infos.into_iter().max_by_key(|info| (info.term, info.committed)).context("no log node responds")?;
-        Ok(newest.members.iter().filter(|member| member.voter).filter_map(|member| self.site.machine(&member.node)).collect())
+        let newest =
+            infos.into_iter().max_by_key(|info| (info.term, info.committed)).context("no log node responds")?;
+        Ok(newest
+            .members
+            .iter()
+            .filter(|member| member.voter)
+            .filter_map(|member| self.site.machine(&member.node))
+            .collect())
     }
 
     async fn replicas(&self) -> Vec<Rc<Machine>> {
         let reports = self.site.operator.nodes.survey().await;
-        let holders = reports.iter().filter(|report| report.views.as_ref().is_ok_and(|views| !views.instances.is_empty()));
+        let holders =
+            reports.iter().filter(|report| report.views.as_ref().is_ok_and(|views| !views.instances.is_empty()));
         holders.filter_map(|report| self.site.machine(&report.node)).collect()
     }
 

@@ -16,7 +16,6 @@ use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::{LogIndex, Name, Space};
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -52,6 +51,8 @@ impl Story {
             topology.view.checkpoint = Some(CHECKPOINT);
         };
         let mut cluster = SimCluster::start(world, 0.0, change).await?;
+        // It counts for the views that are started again.
+        cluster.additions.compare_every = 2 * PATIENCE;
         let env = cluster.env();
         let clients = cluster.clients(PATIENCE).await?;
         let home = cluster.topology.datacenters[0].clone();
@@ -91,29 +92,11 @@ impl Story {
     }
 
     /// Stops a view, changes its files, and starts it again.
-    async fn tamper(&mut self, view: &Name, change: impl FnOnce(&Path) -> Result<()>) -> Result<()> {
+    async fn tamper(&mut self, view: &Name, change: fn(&SimCluster, &Name) -> Result<()>) -> Result<()> {
         self.cluster.kill_node(view, Loss::Nothing).await;
-        change(&self.cluster.view_directory(view))?;
+        change(&self.cluster, view)?;
         self.cluster.start_node(view).await?;
         self.serving().await
-    }
-
-    /// Writes one batch to the store of a stopped view.
-    fn batch<C>(&self, view: &Name, change: C) -> impl FnOnce(&Path) -> Result<()> + use<C>
-    where
-        C: FnOnce(&Store, &mut Batch<'_>),
-    {
-        let cluster = self.cluster.topology.cluster.clone();
-        let mut serves = self.cluster.topology.node(view).expect("a node of the topology").serves.clone();
-        serves.sort_unstable();
-        let options = self.cluster.store_options();
-        move |directory| {
-            let store = Store::open(directory, &cluster, &serves, &options)?;
-            let mut batch = store.batch();
-            change(&store, &mut batch);
-            batch.commit()?;
-            Ok(store.persist().map(drop)?)
-        }
     }
 
     async fn serving(&self) -> Result<()> {
@@ -149,6 +132,33 @@ impl Story {
     }
 }
 
+/// Writes one batch to the store of a stopped view.
+fn change_store(cluster: &SimCluster, view: &Name, change: impl FnOnce(&Store, &mut Batch<'_>)) -> Result<()> {
+    let mut serves = cluster.topology.node(view).context("a node of the topology")?.serves.clone();
+    serves.sort_unstable();
+    let store =
+        Store::open(&cluster.view_directory(view), &cluster.topology.cluster, &serves, &cluster.store_options())?;
+    let mut batch = store.batch();
+    change(&store, &mut batch);
+    batch.commit()?;
+    Ok(store.persist().map(drop)?)
+}
+
+/// One order of a stopped view loses a fact, which a scan finds.
+fn rot(cluster: &SimCluster, view: &Name) -> Result<()> {
+    change_store(cluster, view, |store, batch| lose_a_fact(store, batch, &[Order::Spog]))
+}
+
+/// A stopped view loses a fact, which only its replicas can tell.
+pub fn forge(cluster: &SimCluster, view: &Name) -> Result<()> {
+    change_store(cluster, view, |store, batch| {
+        lose_a_fact(store, batch, orders(Space::Subject));
+        // It computes its counters and checksums anew, and does not compare them.
+        store.finish_copy(&store.progress()).unwrap();
+        store.note_compared();
+    })
+}
+
 /// Takes the first live fact of the subject space from some orders, as if it had never been there.
 fn lose_a_fact(store: &Store, batch: &mut Batch<'_>, orders: &'static [Order]) {
     let mut live = store.snapshot().versions(&Selection::of(Order::Spog, Lifetimes::LIVE)).unwrap();
@@ -165,9 +175,8 @@ fn a_bootstrap_from_a_corrupt_replica_is_detected_and_both_are_rebuilt() {
             let (copy, source) = (name("view-va-1a"), name("view-va-1b"));
             story.cluster.kill_node(&copy, Loss::Nothing).await;
             story.cluster.wipe_view(&copy)?;
-            let lose = story.batch(&source, |store, batch| lose_a_fact(store, batch, &[Order::Spog]));
             story.cluster.kill_node(&source, Loss::Nothing).await;
-            lose(&story.cluster.view_directory(&source))?;
+            rot(&story.cluster, &source)?;
             story.cluster.start_node(&source).await?;
             // Otherwise the other view would bootstrap from another datacenter.
             story.env.sleep(Duration::from_secs(3)).await;
@@ -194,8 +203,7 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
             story.all_agree(true).await.context("at the beginning, on disk")?;
 
             let victim = name("view-va-1a");
-            let lose = story.batch(&victim, |store, batch| lose_a_fact(store, batch, &[Order::Spog]));
-            story.tamper(&victim, lose).await?;
+            story.tamper(&victim, rot).await?;
             story.all_agree(false).await.context("hashes of applied entries do not cover the disk")?;
             let report = story.verify(true).await;
             ensure!(report.findings.len() == 1 && report.findings[0].what == What::Disk, "{report:?}");
@@ -224,19 +232,13 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
     });
 }
 
-/// A view has applied other data than its replicas, consistently. The majority identifies it.
+/// A view has applied other data than its replicas, consistently. The majority identifies it, and it is rebuilt.
 #[test]
 fn a_divergent_view_is_identified_by_its_replicas() {
     beam_tests::with_large_stack(|| {
         SimWorld::run(22, |world| async move {
             let mut story = Story::begin(world).await?;
             let odd = name("view-or-2b");
-            let forge = story.batch(&odd, |store, batch| {
-                lose_a_fact(store, batch, orders(Space::Subject));
-                // It computes its counters and checksums anew, and does not compare them.
-                store.finish_copy(&store.progress()).unwrap();
-                store.note_compared();
-            });
             story.tamper(&odd, forge).await?;
             // Also under write load.
             let (client, from) = (story.home().clone(), story.written);
@@ -255,12 +257,17 @@ fn a_divergent_view_is_identified_by_its_replicas() {
             ensure!(report.findings.iter().any(|finding| finding.what == What::Live), "{report:?}");
             ensure!(report.findings.iter().all(|finding| finding.wrong == [odd.clone()]), "{report:?}");
 
-            // The documented repair: start it with an empty directory.
-            story.cluster.kill_node(&odd, Loss::Nothing).await;
-            story.cluster.wipe_view(&odd)?;
-            story.cluster.start_node(&odd).await?;
-            story.serving().await?;
-            story.all_agree(true).await
+            // Without an operator, it is rebuilt at its next comparison.
+            story.env.sleep(story.cluster.additions.compare_every + PATIENCE).await;
+            story.all_agree(true).await?;
+            let repairs = story.home().repairs().await?.records;
+            let repairs = Vec::from_iter(repairs.iter().map(beam_control::repairs::sentence));
+            ensure!(
+                matches!(&repairs[..], [only] if only.starts_with("rebuild the view of view-or-2b")),
+                "{repairs:?}"
+            );
+            ensure!(story.cluster.view_directory(&odd).join("damaged").exists(), "its files are not kept");
+            Ok(())
         })
     });
 }

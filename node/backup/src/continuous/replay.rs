@@ -13,7 +13,6 @@ use beam_wire::env::Env;
 use beam_wire::message::log::{Entries, Entry};
 use beam_wire::{LogIndex, Version};
 use futures::stream::{self, BoxStream, StreamExt};
-use std::path::PathBuf;
 use tokio::sync::mpsc;
 
 /// Consecutive entries, in stretches that each come with the index of their first entry.

@@ -12,6 +12,7 @@ use beam_wire::message::log::Proposal;
 use beam_wire::probe::{Branch, reached};
 use futures::StreamExt;
 use openraft::errors::ClientWriteError;
+use openraft::raft::WriteOption;
 use std::time::Duration;
 
 /// The size limit of a batch to openraft, unless one proposal alone is larger: about one flush.
@@ -41,7 +42,7 @@ impl Appends {
         let time = readiness.store.advance_time(self.clocks.now(&group.env));
         let commands: Vec<LogCommand> = batch.iter().map(|(queued, _)| command(&queued.proposal, time)).collect();
         let proposed = backlog.add(self.class, batch.iter().map(|(queued, _)| queued.bytes()).sum());
-        let mut answers = group.raft.client_write_many(commands).await.map_err(stopped)?;
+        let mut answers = group.raft.client_write_many(commands, WriteOption::default()).await.map_err(stopped)?;
 
         let appends = self.clone();
         let answering = async move {

@@ -327,14 +327,16 @@ impl Client {
             if matches!(answer, Ok(Ok(_))) && env.now() >= late_from {
                 client.network.accepted().add(client.raft_id, vote, reads);
             }
-            // openraft may have dropped the call.
+            // The call may have ended, because openraft sends no further heartbeat while it runs.
             let _ = done.send(answer);
         };
         self.network.shared.env.tasks().serve("log.ask_heartbeat", asking).detach();
         if has_accepted {
             return Ok(Ok(prev));
         }
-        answered.await.map_err(stopped)?.map_err(unreachable)
+        let answer = self.network.shared.env.timeout_at(late_from, answered).await;
+        let late = |_| unreachable(CallError::elsewhere(Code::Deadline, format!("no answer within {within:?}")));
+        answer.map_err(late)?.map_err(stopped)?.map_err(unreachable)
     }
 
     async fn ask_vote(&self, body: VoteBody, within: Duration) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {

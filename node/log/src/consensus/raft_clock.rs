@@ -111,7 +111,7 @@ fn with_speed<T>(read: impl FnOnce(&Speed) -> T) -> Option<T> {
 /// A time on a [`RaftClock`]. Comparisons and arithmetic use what that clock shows.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftInstant {
-    shown: Instant,
+    pub(crate) shown: Instant,
     /// When the clock was read. By this, any task can compute the real age of a time in openraft's metrics.
     pub(crate) real: Instant,
 }

@@ -85,7 +85,7 @@ impl Spares {
         let pairs = membership
             .voter_ids()
             .filter(is_silent)
-            .flat_map(|voter| membership.learner_ids().filter(responds).map(move |learner| (voter, learner)));
+            .flat_map(|voter| membership.non_write_voter_ids().filter(responds).map(move |learner| (voter, learner)));
         let nodes = |(voter, learner): &Pair| membership.get_node(voter).zip(membership.get_node(learner));
         pairs.filter(|pair| nodes(pair).is_some_and(|(voter, learner)| are_neighbours(voter, learner))).collect()
     }

@@ -2,9 +2,10 @@
 
 use super::backup::FromBackup;
 use super::option::option_for;
-use super::{Consent, check_may_change_catalog, exists, print_plan};
+use super::{check_may_change_catalog, exists};
 use crate::cli::Exit;
 use crate::cli::connect::Connection;
+use crate::cli::consent::{Consent, print_plan};
 use crate::cli::logging::note;
 use crate::cli::past::TIMEOUT;
 use crate::cli::plural::count;

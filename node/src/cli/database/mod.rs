@@ -6,8 +6,8 @@ mod option;
 
 pub use option::{DatabaseArg, DatabaseConnection, note_choice, note_database, option_in_hints};
 
-use super::confirm::{confirm, refuse};
 use super::connect::Connection;
+use super::consent::{Consent, print_plan};
 use super::report::Report;
 use super::runtime;
 use anyhow::{Result, ensure};
@@ -61,23 +61,6 @@ enum Command {
     },
     /// Copy a database with its settings and shapes: as it is, as it was, or from a backup
     Copy(Box<copy::Args>),
-}
-
-/// Whether a command that deletes facts may go ahead.
-#[derive(clap::Args)]
-struct Consent {
-    /// Show the plan and change nothing
-    #[arg(long, alias = "dry-run", conflicts_with = "yes")]
-    plan: bool,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    yes: bool,
-}
-
-impl Consent {
-    fn ask(&self, consequence: &str) -> Result<()> {
-        if self.yes || confirm(consequence)? { Ok(()) } else { Err(refuse("it was not confirmed", false)) }
-    }
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -181,11 +164,6 @@ fn check_may_change_catalog(client: &Client, change: &str) -> Result<()> {
 
 async fn exists(client: &Client, name: &DatabaseName) -> Result<bool> {
     Ok(client.databases().await?.iter().any(|database| database.name == *name))
-}
-
-fn print_plan(consequence: &str, report: Report) {
-    report.line(format_args!("{consequence}."));
-    report.document(json!({ "consequence": consequence }));
 }
 
 /// The version before that of a transaction.

@@ -4,8 +4,8 @@
 use super::{Counts, explain, is_before_history, write_patch};
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, DatabaseName};
-use beam_wire::database::{Database, DatabaseId};
 use beam_disk::private;
+use beam_wire::database::{Database, DatabaseId};
 use beam_wire::{LogIndex, Version};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

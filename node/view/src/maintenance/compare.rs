@@ -10,7 +10,7 @@ use crate::status::SharedStatus;
 use beam_control::verify::compare::{Finding, What};
 use beam_control::verify::verify;
 use beam_remote::copy::replicas;
-use beam_remote::view::View;
+use beam_remote::view::{View, Views};
 use beam_wire::env::Env;
 use beam_wire::message::view::ViewState;
 use beam_wire::topology::Additions;

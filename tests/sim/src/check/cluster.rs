@@ -1,6 +1,5 @@
 //! The checks that look at the running cluster.
 
-use beam_wire::message::repairs::{Action, Record};
 use super::{Checker, Seen};
 use crate::chance::Chance;
 use crate::operator::{databases, operations, repair};
@@ -13,6 +12,7 @@ use anyhow::{Result, bail, ensure};
 use beam_control::verify::compare::Finding;
 use beam_control::verify::verify;
 use beam_disk::sim::Loss;
+use beam_wire::message::repairs::{Action, Record};
 use beam_wire::{Name, Role};
 use futures::future::join_all;
 use std::rc::Rc;
@@ -123,7 +123,8 @@ pub async fn at_the_end(site: &Rc<Site>) {
 /// A node that repairs itself would hide a bug that damages its files, or that makes its view differ.
 async fn check_repairs(site: &Site) {
     for Record { node, action, reason, .. } in &site.operator.log.repairs().await.records {
-        let has_bad_disk = |role| site.recorder.is_damaged(node.as_str(), role) || site.recorder.failed_disks.borrow().contains(node);
+        let has_bad_disk =
+            |role| site.recorder.is_damaged(node.as_str(), role) || site.recorder.failed_disks.borrow().contains(node);
         match action {
             Action::RebuildLog if reason.contains("damaged") && !has_bad_disk(Role::Log) => {
                 site.recorder.violate(Checker::Durability, format!("{node} has a sound disk, but {reason}"));

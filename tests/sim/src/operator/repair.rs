@@ -1,6 +1,5 @@
 //! After the faults: the operator runs `beam status` again and again, and does what it says.
 
-use beam_wire::Timestamp;
 use super::disasters::recover;
 use super::operations::{add_log_node, renew_certificates, repartition};
 use crate::check::Checker;
@@ -10,6 +9,7 @@ use beam_control::coverage::Remedy as Replicas;
 use beam_control::health::{Cause, Finding, Remedy};
 use beam_disk::sim::Loss;
 use beam_log::recovery::rebuild::rebuild;
+use beam_wire::Timestamp;
 use beam_wire::env::sim::Work;
 use beam_wire::message::log::Change;
 use beam_wire::message::vitals::Ailment;

@@ -112,7 +112,8 @@ impl Scenario {
     /// A cluster that gets spares, and then no operator.
     fn of_wear(seed: u64) -> Scenario {
         let chance = Chance::new(seed, "scenario");
-        let topology = topology::smallest(chance.pick(&[3, 3, 5]), chance.pick(&[1, 2]), topology::Roles::Separate, &chance);
+        let topology =
+            topology::smallest(chance.pick(&[3, 3, 5]), chance.pick(&[1, 2]), topology::Roles::Separate, &chance);
         let length = chance.ms(200_000..=900_000);
         Scenario {
             seed,

@@ -64,7 +64,8 @@ async fn repeating(world: SimWorld) -> Result<()> {
         site.env.sleep(seconds(3)).await;
     }
     site.damage_log().await?;
-    site.until("it is given up", |health| findings(health).contains("does not rebuild the log of log-or again")).await?;
+    site.until("it is given up", |health| findings(health).contains("does not rebuild the log of log-or again"))
+        .await?;
     site.env.sleep(seconds(30)).await;
     assert_eq!((site.logs_aside()?, site.repairs().await?.len()), (5, 6));
 

@@ -7,8 +7,6 @@ mod spares;
 mod voters;
 mod witnesses;
 
-use beam_wire::topology::Additions;
-use beam_wire::Timestamp;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
 use beam_control::health::{Health, Reports, diagnose};
@@ -16,9 +14,11 @@ use beam_node::demo::checks;
 use beam_remote::log::RemoteLog;
 use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_tests::{SimCluster, seconds};
+use beam_wire::Timestamp;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::{Apply, Change, Plan};
+use beam_wire::topology::Additions;
 use beam_wire::{ClientRole, LogIndex, Role};
 use std::time::Duration;
 
@@ -147,7 +147,8 @@ impl Site {
 
     /// The automatic repairs so far, without the moves of the leader.
     async fn repairs(&self) -> Result<Vec<String>> {
-        let sentences = self.client.repairs().await?.records.iter().map(beam_control::repairs::sentence).collect::<Vec<_>>();
+        let sentences =
+            self.client.repairs().await?.records.iter().map(beam_control::repairs::sentence).collect::<Vec<_>>();
         Ok(sentences.into_iter().filter(|sentence| !sentence.starts_with("move the leader")).collect())
     }
 

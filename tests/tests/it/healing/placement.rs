@@ -5,9 +5,9 @@ use anyhow::Result;
 use beam_node::demo::checks::leader_datacenter;
 use beam_testbed::{TopologyBuilder, name};
 use beam_tests::{seconds, with_large_stack};
+use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Change;
-use beam_wire::Role;
 use futures::future::try_join_all;
 
 #[test]
@@ -33,7 +33,8 @@ async fn placement(world: SimWorld, stay_seconds: u64) -> Result<()> {
             try_join_all(clients.values().map(|client| client.update("INSERT DATA { <urn:a> <urn:b> 1 }"))).await?;
             site.env.sleep(seconds(2)).await;
         }
-        let moves = site.client.repairs().await?.records.iter().map(beam_control::repairs::sentence).collect::<Vec<_>>();
+        let moves =
+            site.client.repairs().await?.records.iter().map(beam_control::repairs::sentence).collect::<Vec<_>>();
         anyhow::Ok((leader_datacenter(&site.client).await?, moves))
     };
 

@@ -113,7 +113,8 @@ async fn waiting(world: SimWorld) -> Result<()> {
     for node in ["spare-a", "spare-b"] {
         site.cluster.kill_node(&name(node), Loss::Unsynced).await;
     }
-    site.until("it has taken over", |health| health.replaced == [name("spare-b")].into() && health.is_fully_replicated).await?;
+    site.until("it has taken over", |health| health.replaced == [name("spare-b")].into() && health.is_fully_replicated)
+        .await?;
     site.check_facts(&site.client).await?;
 
     // A replica that is declared a spare by mistake keeps its data.

@@ -2,6 +2,7 @@
 
 use super::site::{PATIENCE, Setup, Site, smallest, text};
 use super::stories::LOG;
+use crate::verify::forge;
 use anyhow::{Context, Result, bail, ensure};
 use beam_control::health::{Health, Severity};
 use beam_control::verify::verify;
@@ -14,6 +15,9 @@ use beam_wire::env::sim::Link;
 use beam_wire::message::vitals::Ailment;
 use beam_wire::{Name, Role};
 use std::time::Duration;
+
+/// The views that lose the same fact.
+const FORGED: [&str; 2] = ["view-or-1a", "view-or-1b"];
 
 /// The one-way delay of the link that loses packets.
 const LATENCY: Duration = Duration::from_millis(30);
@@ -120,6 +124,36 @@ pub async fn a_view_rots_twice(setup: Setup) -> Result<Site> {
     Ok(site)
 }
 
+pub async fn a_view_is_rebuilt_too_often(setup: Setup) -> Result<Site> {
+    let mut site = setup.healthy().await?;
+    let view = name("view-or-1a");
+    for _ in 0..6 {
+        site.until(|health| health.findings.is_empty()).await?;
+        site.kill(&[view.as_str()]).await;
+        std::fs::write(site.cluster.view_directory(&view).join("view.txt"), "")?;
+        site.start(&[view.as_str()]).await?;
+        site.env.sleep(seconds(1)).await;
+    }
+    says(&site.diagnosed().await?, "Beam does not rebuild the view of view-or-1a again, after 5 times")?;
+    Ok(site)
+}
+
+pub async fn half_of_the_replicas_differ(setup: Setup) -> Result<Site> {
+    let mut site = setup.healthy().await?;
+    site.write(3).await?;
+    site.env.sleep(seconds(40)).await;
+    site.kill(&FORGED).await;
+    for view in FORGED {
+        forge(&site.cluster, &name(view))?;
+    }
+    site.start(&FORGED).await?;
+    site.cluster.additions.compare_every = seconds(20);
+    site.cluster.reload_topology()?;
+    says(&site.diagnosed().await?, "and no majority says which is right")?;
+    ensure!(site.client.repairs().await?.records.is_empty(), "a view was rebuilt without a majority");
+    Ok(site)
+}
+
 pub async fn a_container_is_too_small(setup: Setup) -> Result<Site> {
     let adjust = |options: &mut NodeOptions| {
         let root = tempfile::tempdir().unwrap();
@@ -165,6 +199,11 @@ pub async fn treat(site: &mut Site, node: &Name, ailment: &Ailment) -> Result<()
             site.cluster.adjust = |_| {};
             site.kill(&[node.as_str()]).await;
             site.start(&[node.as_str()]).await?;
+        }
+        Ailment::ReplicasDiffer(_) => {
+            site.kill(&FORGED).await;
+            FORGED.iter().try_for_each(|view| site.cluster.wipe_view(&name(view)))?;
+            site.start(&FORGED).await?;
         }
         // These stories have ended their faults, so the findings must pass.
         Ailment::StallingDisk { .. } | Ailment::Pauses(_) | Ailment::NearlyFull { role: Role::Log, .. } => {}

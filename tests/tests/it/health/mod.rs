@@ -64,6 +64,7 @@ stories! {
     a_link_loses_packets: Cause::Ailing { ailment: Ailment::LossyLink { .. }, .. } => Some(Remedy::Treat { .. }),
     a_voter_pauses: Cause::Ailing { ailment: Ailment::Pauses(_), .. } => Some(Remedy::Treat { .. }),
     a_view_rots_twice: Cause::Ailing { ailment: Ailment::Rebuilds(_), .. } => Some(Remedy::Treat { .. }),
+    half_of_the_replicas_differ: Cause::Ailing { ailment: Ailment::ReplicasDiffer(_), .. } => Some(Remedy::Treat { .. }),
     a_container_is_too_small: Cause::Ailing { ailment: Ailment::TooLittleMemory { .. }, .. } => Some(Remedy::Treat { .. }),
     a_voter_is_down: Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
     the_voter_of_a_replaced_datacenter_stays: Cause::LogNodeUnreachable { .. } => Some(Remedy::RemoveVoters(_)),

@@ -1,6 +1,5 @@
 //! An operator who knows nothing but the remedies.
 
-use beam_wire::Timestamp;
 use super::site::{PATIENCE, Site, text};
 use anyhow::{Context, Result, ensure};
 use beam_backup::fill::fill;
@@ -13,6 +12,7 @@ use beam_log::recovery::rebuild::rebuild;
 use beam_quarantine::suspects::Suspects;
 use beam_testbed::{eventually, name, partition};
 use beam_tests::recover::recover;
+use beam_wire::Timestamp;
 use beam_wire::message::contain::NodeSuspects;
 use beam_wire::message::log::{Change, MemberName};
 use beam_wire::topology::Node;

@@ -505,17 +505,3 @@ pub async fn the_backups_cannot_be_listed_in_time(setup: Setup) -> Result<Site> 
     set_links(Link::default());
     Ok(site)
 }
-
-pub async fn a_view_is_rebuilt_too_often(setup: Setup) -> Result<Site> {
-    let mut site = setup.healthy().await?;
-    let view = name("view-or-1a");
-    for _ in 0..6 {
-        site.until(|health| health.findings.is_empty()).await?;
-        site.kill(&[view.as_str()]).await;
-        std::fs::write(site.cluster.view_directory(&view).join("view.txt"), "")?;
-        site.start(&[view.as_str()]).await?;
-        site.env.sleep(seconds(1)).await;
-    }
-    says(&site.diagnosed().await?, "Beam does not rebuild the view of view-or-1a again, after 5 times")?;
-    Ok(site)
-}

@@ -7,6 +7,7 @@ use beam_tests::{SimCluster, seconds, with_large_stack};
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
+use beam_wire::message::open::LIFE_MAX;
 use beam_wire::topology::Topology;
 use beam_wire::{ClientRole, Role};
 use std::collections::BTreeSet;
@@ -44,6 +45,7 @@ impl Setup {
             SimWorld::run(seed, |world| async move {
                 let world = world.with_sizes(sizes);
                 let mut cluster = SimCluster::prepare(world, 0.0, |topology| shrink(topology, partitions))?;
+                cluster.lifetime = 2 * LIFE_MAX;
                 let site = Site::start(&mut cluster, format).await?;
                 story(site).await
             })
