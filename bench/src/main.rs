@@ -39,6 +39,7 @@ mod patch;
 mod peers;
 mod query;
 mod read;
+mod repairs;
 mod repartition;
 mod restart;
 mod segments;
@@ -89,6 +90,8 @@ enum Bench {
     Overload(overload::Args),
     /// Query and write while the cluster is repartitioned, and back
     Repartition(repartition::Args),
+    /// Let spares replace a voter and a view while a client writes, and compare replicas: time until HEALTHY, and CPU time
+    Repairs(repairs::Args),
     /// Load copies of a file, query them, and add a view server: time, CPU time, memory and bytes
     Grow(grow::Args),
     /// Copy, delete and clear millions of facts in one update each, while queries go on
@@ -147,6 +150,7 @@ fn main() -> ExitCode {
         first == "node"
             || first == "serve"
             || first == "log"
+            || first == "status"
             || first == "token"
             || first == "backup"
             || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
@@ -173,6 +177,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Hedge(args) => hedge::run(args)?,
         Bench::Overload(args) => overload::run(args)?,
         Bench::Repartition(args) => repartition::run(args)?,
+        Bench::Repairs(args) => repairs::run(args)?,
         Bench::Grow(args) => grow::run(args)?,
         Bench::Bulk(args) => bulk::run(args)?,
         Bench::Large(args) => large::run(args)?,

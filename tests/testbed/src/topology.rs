@@ -146,6 +146,7 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
     text += &optional("preferred", log.preferred.as_ref().map(quoted));
     text += "[view]\n";
     text += &optional("copy_mib_per_second", view.copy_mib_per_second);
+    text += &optional("checkpoint", view.checkpoint);
     text += &optional("cache_mib", view.cache_mib);
     text += &optional("scan_hours", view.scan_hours);
     text += &optional("spare_after", view.spare_after.map(|after| quoted(format!("{}s", after.as_secs()))));

@@ -198,6 +198,10 @@ fn every_type_of_a_message_has_golden_bytes() {
         "Opened",
         "Graphs",
         "TransactionKeyError",
+        "Switch",
+        "Record",
+        "Action",
+        "Withheld",
     ];
     let mut missing = Vec::new();
     for source in message_sources() {

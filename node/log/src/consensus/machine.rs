@@ -201,7 +201,10 @@ impl RaftSnapshotBuilder<LogTypes> for Builder {
         let meta = SnapshotMeta { last_log_id: at, last_membership: self.state.membership_at(at) };
         let snapshot =
             Snapshot { meta, snapshot: SnapshotData { epoch: self.store.epoch(), course: self.state.course.clone() } };
-        *self.built.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot.clone());
+        // Otherwise this state does not know the members at that entry, as when a snapshot was installed meanwhile.
+        if self.state.applied >= self.store.state().purged {
+            *self.built.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot.clone());
+        }
         Ok(snapshot)
     }
 }

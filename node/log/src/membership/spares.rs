@@ -79,8 +79,10 @@ impl Spares {
             |id: &u64| *id != metrics.id && silence(id).unwrap_or(self.leadership.leading_for()) > silence_max;
         let responds = |id: &u64| silence(id).is_some_and(|silence| silence <= silence_max);
         let are_neighbours = |voter: &LogNode, learner: &LogNode| {
-            let is_near = voter.datacenter == learner.datacenter || is_planted(Bug::SpareFromAnywhere);
-            is_near && !machine.course.drained.contains(&voter.datacenter)
+            if is_planted(Bug::SpareFromAnywhere) {
+                return true;
+            }
+            voter.datacenter == learner.datacenter && !machine.course.drained.contains(&voter.datacenter)
         };
         let pairs = membership
             .voter_ids()

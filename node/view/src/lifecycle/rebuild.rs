@@ -91,6 +91,8 @@ pub async fn wait_for_source(
         let obstacle = match source {
             // The view keeps its data.
             Some(source @ RebuildSource::Log(_)) if cause == RebuildCause::LogTruncated => return source,
+            // It has none yet.
+            Some(source) if cause == RebuildCause::LogTruncated && status.epoch().is_none() => return source,
             Some(source) => match cluster.log.begin_repair(&cluster.node, Action::RebuildView, reason).await {
                 Ok(()) => return source,
                 Err(withheld) => format!("this view is not rebuilt yet: {withheld}"),
