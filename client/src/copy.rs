@@ -264,18 +264,25 @@ impl Client {
             committed => return committed.map(|version| (version, version)),
         }
 
-        let filled = data.commit_unvalidated(timeout).await?;
+        let filled = data.commit_unvalidated(timeout).await.map_err(|error| match error.code() {
+            Some(Code::TooLarge | Code::QueryTooLarge) => {
+                with_consequence("api nodes of 0.2.0 cannot copy so much with shapes, so upgrade them", &error)
+            }
+            _ => error,
+        })?;
         if shapes.new.is_empty() {
             return Ok((filled, filled));
         }
         let validating = async {
             let mut again = self.bulk().await?;
+            self.confirm(Some(filled), timeout).await?;
             replace_shapes(&mut again, &[], &shapes.new).await?;
             again.commit_within(timeout).await
         };
         let left = format!("the facts and the shapes were copied at version {filled}, but their validation has failed");
-        let validated = validating.await.map_err(|cause| with_consequence(&left, &cause))?;
-        Ok((filled, validated))
+        let validated = validating.await;
+        self.confirm(Some(filled), timeout).await?;
+        Ok((filled, validated.map_err(|cause| with_consequence(&left, &cause))?))
     }
 }
 

@@ -288,9 +288,14 @@ impl Client {
     /// [`ClientError::EpochChanged`] if a restore or a recovery has lost some of it; otherwise as [`Client::query_all`].
     #[doc(hidden)]
     pub async fn confirm_load(&self, load: &NamedLoad, patience: Duration) -> Result<(), ClientError> {
+        self.confirm(load.reached(), patience).await
+    }
+
+    /// Checks that no restore or recovery has lost a version.
+    pub(crate) async fn confirm(&self, known: Option<Version>, patience: Duration) -> Result<(), ClientError> {
         let deadline = self.env().now() + patience;
         let latest = self.retry_until(deadline, async || self.version_of(Position::Latest).await).await?.version;
-        self.still_has(load.reached(), latest, patience).await
+        self.still_has(known, latest, patience).await
     }
 
     /// Why the log can't commit, if it can't: a linearizable read needs a majority, too.

@@ -121,7 +121,7 @@ impl ApiRole {
                 }
                 Kind::ApiRepairs => {
                     let mut call = call.open::<ApiRepairs>()?;
-                    call.reply(&Box::pin(api.status.repairs()).await).await
+                    call.reply(&Box::pin(api.status.repairs()).await?).await
                 }
                 Kind::ApiVitals => {
                     let mut call = call.open::<ApiVitals>()?;

@@ -7,7 +7,7 @@ mod metrics;
 use crate::admit::{Admission, Limit};
 use crate::version::Versions;
 use beam_fanout::Fanout;
-use beam_remote::log::RemoteLog;
+use beam_remote::log::{Exchanged, RemoteLog};
 use beam_remote::view::RemoteViews;
 use beam_wire::Timestamp;
 use beam_wire::env::Env;
@@ -50,10 +50,14 @@ pub(crate) struct Status {
 }
 
 impl Status {
-    pub(crate) async fn repairs(&self) -> Repairs {
-        let mut repairs = self.log.repairs().await;
+    pub(crate) async fn repairs(&self) -> Result<Repairs, CallError> {
+        let Exchanged { mut repairs, answers, shortfall } = self.log.exchange_repairs(Repairs::default()).await;
+        // A standby and the log nodes of an earlier release keep no record.
+        if let Some(error) = shortfall.filter(|error| answers == 0 && error.code != Code::UnknownKind) {
+            return Err(CallError::elsewhere(Code::Unavailable, format!("no log node responds: {}", error.message)));
+        }
         repairs.switch.paused_until.take_if(|until| *until <= Timestamp::from_unix(self.env.unix_time()));
-        repairs
+        Ok(repairs)
     }
 
     /// Asks every log node and every view that DNS names for its state. What a view reported last counts only if it responds or

@@ -227,7 +227,9 @@ impl Monitor {
             Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
         };
         let configs = self.configs.get(self.client.env(), async { Ok(self.client.config_reports().await?) });
-        let repairs = self.repairs.get(self.client.env(), async { Ok(self.client.repairs().await?) });
+        // If no log node tells of repairs, the findings say why.
+        let repairs =
+            self.repairs.get(self.client.env(), async { Ok(self.client.repairs().await.unwrap_or_default()) });
         let (status, metrics, configs, vitals, repairs) =
             futures::join!(self.status.get(self.client.env(), asking), self.metrics(), configs, self.vitals(), repairs);
         let (status, (node, load), checks, quarantined, past, backups) = &*status?;

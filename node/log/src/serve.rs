@@ -8,7 +8,7 @@ use beam_remote::log::pipeline::Class;
 use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
-use beam_wire::message::repairs::LogRepairs;
+use beam_wire::message::repairs::{LogRepairs, LogRepairsReply};
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
 use openraft::async_runtime::WatchSender;
@@ -75,8 +75,10 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
         }
         Kind::LogRepairs => {
             let mut call: Handle<LogRepairs> = call.open()?;
-            let known = Box::pin(log.repairs.answer(&call.peer.identity, call.request.news.clone())).await?;
-            call.reply(&known).await
+            let repairs = Box::pin(log.repairs.answer(&call.peer.identity, call.request.news.clone())).await?;
+            let members = crate::info::info(&log.group, &log.readiness.store).members;
+            let voters = members.into_iter().filter(|member| member.voter).map(|member| member.node).collect();
+            call.reply(&LogRepairsReply { repairs, voters }).await
         }
         Kind::LogStatus => {
             let mut call: Handle<message::LogStatus> = call.open()?;

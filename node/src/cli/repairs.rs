@@ -102,7 +102,7 @@ async fn order(Common { report, connection }: Common, news: impl FnOnce(&Repairs
 async fn with_majority(log: &RemoteLog, news: Repairs) -> Result<Repairs> {
     let exchanged = log.exchange_repairs(news).await;
     match exchanged.shortfall {
-        Some(error) => Err(anyhow::Error::new(error).context("no majority of the log nodes has answered")),
+        Some(error) => Err(anyhow::Error::new(error).context("no majority of the voters has answered")),
         None => Ok(exchanged.repairs),
     }
 }

@@ -69,6 +69,8 @@ pub fn run(args: Args) -> Result<()> {
             );
             // The findings say why it is unknown.
             let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
+            let repairs =
+                repairs.inspect_err(|error| tracing::debug!("repairs are unknown: {error}")).unwrap_or_default();
             let (status, checks) = (status?, checks?);
             let direct = node_reports(&args.connection, checks.is_none()).await?;
             let counts = if client.grant().sees_cluster() { Counts::Shown } else { Counts::Hidden };
@@ -80,7 +82,7 @@ pub fn run(args: Args) -> Result<()> {
                 past,
                 backups,
                 topology,
-                (direct, configs?, vitals?, repairs?),
+                (direct, configs?, vitals?, repairs),
                 counts,
             ))
         })?;

@@ -24,6 +24,15 @@ pub struct LogRepairs {
     pub news: Repairs,
 }
 
+/// The answer to [`LogRepairs`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogRepairsReply {
+    /// The copy of this node.
+    pub repairs: Repairs,
+    /// The voters that it knows of. The caller waits for a majority of them.
+    pub voters: BTreeSet<Name>,
+}
+
 /// Returns what the log nodes that respond know of repairs. A pause that has ended is left out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiRepairs;
@@ -250,7 +259,7 @@ impl Repairs {
     }
 }
 
-call!(LogRepairs -> Repairs);
+call!(LogRepairs -> LogRepairsReply);
 call!(ApiRepairs -> Repairs);
 
 #[cfg(test)]

@@ -167,11 +167,14 @@ impl LeaderPlacement {
             let rules = Rules { here, preferred, drained: &drained, witnesses, full, stable_for, lost: &lost };
             if let Some(to) = placement.choose(now, &rules, &others) {
                 let reason = rules.reason(better.as_ref());
-                if rules.must_leave() {
-                    self.record_departure(to, &reason);
-                } else if !self.may_move(to, &reason).await {
+                let is_ordered = rules.must_leave() || layout.preferred.is_some();
+                let agrees = rules.must_leave() || self.agrees(to).await;
+                if !agrees || !(is_ordered || self.begin_move(to, &reason).await) {
                     placement.healthy_since.remove(&to);
                     continue;
+                }
+                if is_ordered {
+                    self.record_departure(to, &reason);
                 }
                 match self.transfers.transfer(to).await {
                     Ok(()) => placement = Placement::default(),
@@ -181,7 +184,7 @@ impl LeaderPlacement {
         }
     }
 
-    /// A pause does not keep a leader where it cannot work, so this is only recorded.
+    /// A pause does not keep a leader where it cannot work, nor from the datacenter that the topology prefers, so this is only recorded.
     fn record_departure(&self, to: u64, reason: &str) {
         let Group { env, options, .. } = &self.group;
         let Some(voter) = self.group.other_voters().remove(&to) else { return };
@@ -193,14 +196,19 @@ impl LeaderPlacement {
         env.tasks().serve("log.record", async move { remote.record_repair(record).await }).detach();
     }
 
-    /// Whether a voter finds itself fit to take over, the move is permitted, and this node still leads.
-    async fn may_move(&self, id: u64, reason: &str) -> bool {
+    /// Whether a voter finds itself fit to take over, and this node still leads.
+    async fn agrees(&self, id: u64) -> bool {
         let Some(voter) = self.group.other_voters().remove(&id) else { return false };
         let answer = examine(&self.group, &self.network, (id, &voter), Examination::BeforeTransfer, QUICK).await;
         // A voter of an earlier version knows no examination.
-        let agrees = answer.unwrap_or_else(|error| error.code == Code::Invalid) && self.group.is_leader();
+        answer.unwrap_or_else(|error| error.code == Code::Invalid) && self.group.is_leader()
+    }
+
+    /// Whether a move is permitted, and this node still leads.
+    async fn begin_move(&self, id: u64, reason: &str) -> bool {
+        let Some(voter) = self.group.other_voters().remove(&id) else { return false };
         let (me, action) = (&self.group.options.node, Action::MoveLeader { to: voter.node });
-        agrees && self.remote.begin_repair(me, action, reason).await.is_ok() && self.group.is_leader()
+        self.remote.begin_repair(me, action, reason).await.is_ok() && self.group.is_leader()
     }
 
     /// All voters except this leader.

@@ -20,11 +20,12 @@ use crate::storage::rejoin_marker::{FormerIdentity, RejoinMarker};
 use crate::storage::store::LogStore;
 use beam_disk::Disk;
 use beam_remote::log::RemoteLog;
+use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::Name;
 use beam_wire::message::log::SCAN_FOUND_DAMAGE;
 use beam_wire::message::log::{Apply, Change, LogChange, LogInfo, LogInfoReply, LogTail, Member};
-use beam_wire::message::repairs::Action;
+use beam_wire::message::repairs::{Action, Record};
 use beam_wire::probe::{Branch, reached};
 use futures::future::join_all;
 use std::sync::Arc;
@@ -107,7 +108,7 @@ impl Rejoin {
         self.group.options.layout().read_regions.contains(&self.group.options.datacenter)
     }
 
-    /// `is_recorded` says that the rebuild of which this is a step has been permitted.
+    /// `is_recorded` says that the rebuild of which this is a step has been recorded.
     async fn step(&self, has_lost_data: bool, is_recorded: &mut bool) -> Result<(), CallError> {
         // Read first: a leader that has sent entries to this node lists it in any later answer.
         let own = info(&self.group, &self.store);
@@ -125,15 +126,19 @@ impl Rejoin {
         // This node does not count for that quorum: it abstains, or has an id that is no voter's.
         let confirm = LogTail { linearizable: true, forwarded: true };
         self.network.ask(&leader.node, &confirm, ANSWER_WITHIN).await?;
-        let reason = match step {
-            Step::Archive => Some("its disk has an older copy of the log"),
-            Step::Replace => (!*is_recorded && own.last.is_none()).then_some("its disk is empty"),
-            Step::Add => None,
-        };
-        if let Some(reason) = reason {
-            let permitted = self.remote.begin_repair(&own.node, Action::RebuildLog, reason).await;
-            permitted.map_err(|withheld| CallError::elsewhere(Code::Unavailable, withheld.to_string()))?;
-            *is_recorded = true;
+        match step {
+            Step::Archive => {
+                let reason = "its disk has an older copy of the log";
+                let permitted = self.remote.begin_repair(&own.node, Action::RebuildLog, reason).await;
+                permitted.map_err(|withheld| CallError::elsewhere(Code::Unavailable, withheld.to_string()))?;
+            }
+            // A pause protects files, and this node has none.
+            Step::Replace if !*is_recorded && own.last.is_none() => {
+                let now = Timestamp::from_unix(self.group.env.unix_time());
+                self.remote.record_repair(Record::new(now, own.node, Action::RebuildLog, "its disk is empty")).await;
+                *is_recorded = true;
+            }
+            Step::Replace | Step::Add => {}
         }
         match step {
             Step::Archive => self.archive("outdated").await,

@@ -5,11 +5,11 @@
 //! waits until it is the only one that would be missing.
 
 use beam_remote::log::RemoteLog;
+use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Apply, Change, DAMAGED_LOG, LogStatusReply, SCAN_FOUND_DAMAGE};
-use beam_wire::message::repairs::Action;
+use beam_wire::message::repairs::{Action, Record};
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, Name};
 use futures::future::join_all;
 use std::time::Duration;
 
@@ -17,6 +17,8 @@ use std::time::Duration;
 pub const TRY_EVERY: Duration = Duration::from_secs(2);
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const TRANSFER_WITHIN: Duration = Duration::from_secs(10);
+/// So long after its record, a node may still vote although it is about to give up its log.
+const LEAVES_WITHIN: Duration = Duration::from_secs(30);
 
 /// Whether a damaged node still takes part in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,8 +32,8 @@ pub enum Service {
 enum Next {
     /// Rebuild, if a majority confirms this leader.
     CopyFrom(Name),
-    /// Make this voter the leader, because the others would copy from the damaged node.
-    HandOverTo(Name),
+    /// Make one of these voters the leader, because the others would copy from the damaged node.
+    HandOverTo(Vec<Name>),
     Wait(&'static str),
 }
 
@@ -43,27 +45,59 @@ pub async fn permit_rebuild(
     service: Service,
     damage: &str,
 ) -> Result<(), String> {
+    let finding = finding_in(damage);
+    let record = log.permit_repair(me, Action::RebuildLog, &finding).await.map_err(|withheld| withheld.to_string())?;
+    check_others(env, log, me, service, &finding).await?;
+    if service == Service::OutOfService {
+        log.record_repair(record).await;
+        return Ok(());
+    }
+
+    // Of two nodes that find damage at the same time, one sees the record or the warning of the other.
+    let is_leaving = |other: &Record| {
+        other.action == Action::RebuildLog && other.node != *me && other.time > record.time.before(LEAVES_WITHIN)
+    };
+    if log.repairs().await.records.iter().any(is_leaving) {
+        return Err("another log node is being rebuilt".into());
+    }
+    log.record_repair(record).await;
+    check_others(env, log, me, service, &finding).await
+}
+
+/// Succeeds if the other voters can do without this node.
+async fn check_others(env: &Env, log: &RemoteLog, me: &Name, service: Service, finding: &str) -> Result<(), String> {
     let deadline = env.now() + ANSWER_WITHIN;
     let nodes = log.nodes();
     let statuses = join_all(nodes.iter().map(|node| log.status(&node.node, deadline))).await;
     match decide(me, service, &Vec::from_iter(statuses.into_iter().flatten())) {
-        _ if is_planted(Bug::RebuildWithoutMajority) => {}
-        Next::Wait(why) => return Err(why.into()),
-        Next::HandOverTo(voter) => {
-            hand_over(env, log, voter).await.map_err(|error| error.message)?;
-            return Err("it hands leadership over first".into());
+        _ if is_planted(Bug::RebuildWithoutMajority) => Ok(()),
+        Next::Wait(why) => Err(why.into()),
+        Next::HandOverTo(voters) => {
+            hand_over(env, log, me, voters, finding).await?;
+            Err("it hands leadership over first".into())
         }
         Next::CopyFrom(leader) => {
-            log.at(leader).tail(true, env.now() + ANSWER_WITHIN).await.map_err(|error| error.message)?;
+            log.at(leader).tail(true, env.now() + ANSWER_WITHIN).await.map(drop).map_err(|error| error.message)
         }
     }
-    log.begin_repair(me, Action::RebuildLog, &finding_in(damage)).await.map_err(|withheld| withheld.to_string())
 }
 
-async fn hand_over(env: &Env, log: &RemoteLog, node: Name) -> Result<(), CallError> {
-    let (change, deadline) = (Change::Lead { node }, env.now() + TRANSFER_WITHIN);
-    let seen = log.change(&change, None, deadline).await?.plan.at;
-    log.change(&change, Some(Apply { seen, force: false }), deadline).await.map(drop)
+/// Hands leadership to the first voter that may take it. A witness and a drained datacenter may not.
+async fn hand_over(env: &Env, log: &RemoteLog, me: &Name, voters: Vec<Name>, finding: &str) -> Result<(), String> {
+    let mut refusals = Vec::new();
+    for to in voters {
+        let (change, deadline) = (Change::Lead { node: to.clone() }, env.now() + TRANSFER_WITHIN);
+        match log.change(&change, None, deadline).await {
+            Ok(planned) => {
+                let action = Action::MoveLeader { to };
+                log.begin_repair(me, action, finding).await.map_err(|withheld| withheld.to_string())?;
+                let apply = Some(Apply { seen: planned.plan.at, force: false });
+                return log.change(&change, apply, deadline).await.map(drop).map_err(|error| error.message);
+            }
+            Err(error) => refusals.push(error.message),
+        }
+    }
+    Err(format!("no sound voter can lead: {}", refusals.join("; ")))
 }
 
 /// The file and its fault, without the remedy that follows them in an error.
@@ -110,8 +144,9 @@ fn decide(me: &Name, service: Service, statuses: &[LogStatusReply]) -> Next {
         }
     }
 
-    match others.iter().find(|other| !is_damaged(other)) {
-        Some(sound) if leader.info.node == *me => Next::HandOverTo(sound.info.node.clone()),
+    let sound = Vec::from_iter(others.iter().filter(|other| !is_damaged(other)).map(|other| other.info.node.clone()));
+    match sound.first() {
+        Some(_) if leader.info.node == *me => Next::HandOverTo(sound),
         Some(_) if !is_damaged(leader) => Next::CopyFrom(leader.info.node.clone()),
         _ => Next::Wait("the log of the leader is damaged, too"),
     }
@@ -167,7 +202,8 @@ mod tests {
             ("c", InService, "a", "a b c!", Some(Next::CopyFrom(name("a")))),
             ("c", InService, "a", "a b! c!", None),
             ("b", InService, "a", "a b! c!", Some(Next::CopyFrom(name("a")))),
-            ("a", InService, "a", "a! b! c", Some(Next::HandOverTo(name("c")))),
+            ("a", InService, "a", "a! b! c", Some(Next::HandOverTo(vec![name("c")]))),
+            ("a", InService, "a", "a! b c", Some(Next::HandOverTo(vec![name("b"), name("c")]))),
             ("a", InService, "a", "a! b", None),
         ];
         for (me, service, leader, nodes, expected) in table {

@@ -57,7 +57,7 @@ impl Operator {
         let (status, (node, load), checks, quarantined, metrics, vitals, backups) = tokio::try_join!(biased;
             client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), client.vitals(), backups
         )?;
-        let repairs = client.repairs().await?;
+        let repairs = client.repairs().await.unwrap_or_default();
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = site.env.unix_time();
         let expiring: Vec<_> =

@@ -87,7 +87,7 @@ impl Site {
             checks: Some(&checks),
             log: &[],
             vitals: &[],
-            repairs: &client.repairs().await?,
+            repairs: &client.repairs().await.unwrap_or_default(),
             expiring: &[],
             configs: &[],
             quarantined: &[],

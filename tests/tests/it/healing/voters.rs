@@ -2,7 +2,7 @@
 
 use super::{Site, two_and_a_witness};
 use anyhow::Result;
-use beam_disk::sim::Loss;
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_testbed::name;
 use beam_tests::{seconds, with_large_stack};
 use beam_wire::Role;
@@ -83,5 +83,27 @@ async fn waiting(world: SimWorld) -> Result<()> {
     site.change(Change::Return { datacenter: name("or") }).await?;
     assert!(stays(&site, 2 * SPARE_AFTER_SECONDS).await?, "repairs are paused");
     assert!(!stays(&site, 2 * SPARE_AFTER_SECONDS).await?, "the pause has ended");
+    Ok(())
+}
+
+#[test]
+fn a_pause_needs_only_a_majority_of_the_voters_and_keeps_no_empty_voter_out() {
+    with_large_stack(|| SimWorld::run(11, pausing));
+}
+
+async fn pausing(world: SimWorld) -> Result<()> {
+    let mut site = with_spare_in_or(world).await?;
+    site.cluster.lose_datacenter(&name("or"), Loss::Unsynced).await;
+    site.pause_repairs(Some(seconds(3600))).await?;
+
+    site.cluster.set_disk(&name("log-or"), SimDisk::new(&site.env, SimDiskOptions::default()));
+    site.cluster.return_datacenter(&name("or")).await?;
+    site.healthy().await?;
+    assert_eq!(site.repairs().await?, ["rebuild the log of log-or: its disk is empty"]);
+
+    for node in ["log-ie", "log-or", "log-va", "spare"] {
+        site.cluster.kill_node(&name(node), Loss::Unsynced).await;
+    }
+    assert!(site.repairs().await.is_err(), "an unknown record is not an empty one");
     Ok(())
 }

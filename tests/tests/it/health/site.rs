@@ -126,7 +126,7 @@ impl Site {
             client.config_reports(),
             client.vitals()
         )?;
-        let repairs = client.repairs().await?;
+        let repairs = client.repairs().await.unwrap_or_default();
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = self.env.unix_time();
         let expiring: Vec<_> =
