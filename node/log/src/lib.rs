@@ -34,7 +34,7 @@
 //!
 //! A follower acknowledges an append after one round trip to the leader, because the voters tell one another what they have
 //! flushed ([`commits`](consensus::commits)). A new leader knows at once which entries a follower lacks that voted for
-//! it ([`first_request`](consensus::first_request)).
+//! it ([`search`](consensus::search)).
 
 mod append;
 mod backups;

@@ -180,7 +180,10 @@ impl Wear<'_> {
         let give_up = env.now() + REPAIRED_WITHIN;
         loop {
             env.sleep(Duration::from_secs(2)).await;
-            match operator.health(self.site).await {
+            let mut health = operator.health(self.site).await;
+            // Timers that the topology sets are no wear.
+            health.iter_mut().for_each(|health| health.findings.retain(|finding| !repair::is_about_timers(finding)));
+            match health {
                 Ok(health) if health.findings.is_empty() && is_so(&health) => return Ok(health),
                 Ok(health) if env.now() >= give_up => {
                     bail!(

@@ -68,11 +68,11 @@ impl Drilled {
 pub async fn drill(env: &Env, source: &Source<impl Views>, bucket: &Bucket, scratch: &Scratch) -> Result<Drilled> {
     let (point, mut checksums) = live_checksums(env, source, bucket).await?;
     let manifest = Manifest::read(env, bucket, &point.base, BASES).await?;
-    let leftovers = Leftovers::create(&scratch.directory, Purpose::Drill, env.random_u64());
-    let leftovers = leftovers.map_err(|why| OpenError::Io { directory: scratch.directory.clone(), why })?;
-    let directory = leftovers.data();
     let mut partitions = Vec::new();
     let restoring = async {
+        let leftovers = Leftovers::create(&scratch.directory, Purpose::Drill, env.random_u64());
+        let leftovers = leftovers.map_err(|why| OpenError::Io { directory: scratch.directory.clone(), why })?;
+        let directory = leftovers.data();
         for (number, image) in manifest.images.iter().enumerate() {
             let (cluster, serves) = (source.cluster.clone(), image.serves.clone());
             let target = ViewTarget { cluster, serves, directory: directory.clone(), store: scratch.store.clone() };
@@ -85,8 +85,7 @@ pub async fn drill(env: &Env, source: &Source<impl Views>, bucket: &Bucket, scra
         }
         Ok(())
     };
-    let restored = pinned(env, bucket, &point.base, &manifest, restoring).await;
-    restored.and(remove(env, &directory).await)?;
+    pinned(env, bucket, &point.base, &manifest, restoring).await?;
     let comparison = compare(&checksums);
     if let Some(finding) = comparison.findings.first() {
         return Err(ContinuousError::Differs(format!("at version {}, {finding}", point.version())));

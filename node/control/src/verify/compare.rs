@@ -132,6 +132,12 @@ impl Finding {
             && self.served.as_ref().is_none_or(holds)
     }
 
+    /// The views that have reported another checksum than this one.
+    pub fn contradicting(&self, node: &Name) -> impl Iterator<Item = &Name> {
+        let reported = if let Evidence::Checksums(reported) = &self.evidence { &reported[..] } else { &[] };
+        reported.iter().filter(move |reported| !reported.by.contains(node)).flat_map(|reported| &reported.by)
+    }
+
     /// Whether another finding is about the same data.
     pub fn same_place(&self, other: &Finding) -> bool {
         (self.what, self.served) == (other.what, other.served)

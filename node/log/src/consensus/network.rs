@@ -5,15 +5,15 @@
 //! records cost availability at most: the acknowledgement of one node never counts as another's.
 //!
 //! Replication is pipelined: one ordered stream carries requests as openraft makes them, and the answers arrive in the
-//! same order. This module answers for a peer only if the peer has reported a moment ago that it follows this leader
-//! ([`Client::has_accepted`]).
+//! same order. This module answers for a peer only from what the peer has reported: where its log ended when it voted
+//! ([`search`]), and that it followed this leader a moment ago ([`Client::has_accepted`]).
 
 use super::envelope::{Misdirected, Receiver, check};
-use super::first_request;
 use super::messages::{
     Candidacy, Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode,
 };
 use super::raft_clock;
+use super::search;
 use super::votes::Accepted;
 use crate::membership::witness;
 use crate::membership::witness::Witness;
@@ -82,10 +82,22 @@ struct Shared {
     is_muted: AtomicBool,
     /// By Raft id, the voters that are asked for their vote now.
     asked: Mutex<BTreeMap<u64, Vote>>,
-    /// By Raft id, the newest vote of each voter for this node, and where its log ended then.
-    voters: Mutex<BTreeMap<u64, (Vote, Option<LogId>)>>,
+    /// By Raft id, the newest vote of each voter for this node.
+    voters: Mutex<BTreeMap<u64, Voted>>,
     /// The votes that prove that this node leads.
     accepted: Mutex<Accepted>,
+}
+
+/// A vote for this node.
+#[derive(Clone, Copy)]
+struct Voted {
+    vote: Vote,
+    /// Where the log of the voter ended then.
+    last: Option<LogId>,
+    /// The number of linearizable reads before the voter was asked.
+    reads: u64,
+    /// Whether replication may have changed that log since.
+    is_outdated: bool,
 }
 
 impl Network {
@@ -203,10 +215,9 @@ impl Network {
         self.shared.asked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Remembers where a voter's log ended when it voted for this node. It was asked after so many `reads`.
-    fn voted(&self, voter: u64, vote: Vote, log_ends: Option<LogId>, reads: u64) {
-        self.voters().insert(voter, (vote, log_ends));
-        self.accepted().add(voter, vote, reads);
+    fn voted(&self, voter: u64, voted: Voted) {
+        self.voters().insert(voter, voted);
+        self.accepted().add(voter, voted.vote, voted.reads);
     }
 
     /// For a linearizable read: from now on, earlier votes no longer prove that this node leads.
@@ -220,12 +231,10 @@ impl Network {
 
     /// Where a voter's log ended when it elected the leader of `vote`.
     pub fn log_ended(&self, voter: u64, vote: &Vote) -> Option<Option<LogId>> {
-        let voters = self.voters();
-        let (given, log_ends) = voters.get(&voter)?;
-        (given.leader_id == vote.leader_id).then_some(*log_ends)
+        self.voters().get(&voter).filter(|voted| voted.vote.leader_id == vote.leader_id).map(|voted| voted.last)
     }
 
-    fn voters(&self) -> MutexGuard<'_, BTreeMap<u64, (Vote, Option<LogId>)>> {
+    fn voters(&self) -> MutexGuard<'_, BTreeMap<u64, Voted>> {
         self.shared.voters.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -257,15 +266,13 @@ pub struct Client {
     raft_id: u64,
     node: Name,
     heartbeat: bool,
-    /// Whether openraft has made a request for entries.
-    has_begun: bool,
 }
 
 type Appended = Result<AppendResult<LogTypes>, RPCError<LogTypes>>;
 
 impl Client {
     fn new(network: Network, raft_id: u64, node: Name) -> Self {
-        Self { network, raft_id, node, heartbeat: false, has_begun: false }
+        Self { network, raft_id, node, heartbeat: false }
     }
 
     /// Another connection to the same member.
@@ -376,7 +383,7 @@ impl RaftNetworkV2<LogTypes> for Client {
     {
         Box::pin(async move {
             // openraft backs off inside `input`: failing before a request is read from it would cause a busy loop.
-            let Some(mut first) = input.next().await else { return Ok(stream::empty().boxed()) };
+            let Some(first) = input.next().await else { return Ok(stream::empty().boxed()) };
             if self.network.shared.is_muted.load(Ordering::SeqCst) {
                 return Err(unreachable(CallError::elsewhere(Code::Unavailable, "this leader has stepped down")));
             }
@@ -384,8 +391,8 @@ impl RaftNetworkV2<LogTypes> for Client {
                 let answer = self.ask_heartbeat(first, time_limit(&option)).await?;
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
-            if !std::mem::replace(&mut self.has_begun, true) {
-                self.complete_first(&mut first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))?;
+            if let Some(answer) = self.search(&first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))? {
+                return Ok(stream::iter([Ok(answer)]).boxed());
             }
             let answers = self.pipe(first, input).await.map_err(unreachable)?;
             Ok(answers.boxed())
@@ -396,7 +403,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         self.ask_append(request, time_limit(&option)).await.map_err(unreachable)
     }
 
-    /// The answer is noted, also if a majority has elected the node before: [`Client::complete_first`] needs it.
+    /// The answer is noted, also if a majority has elected the node before: [`Client::search`] needs it.
     async fn vote(
         &mut self,
         request: VoteRequest<LogTypes>,
@@ -415,7 +422,7 @@ impl RaftNetworkV2<LogTypes> for Client {
                 && answer.vote_granted
                 && answer.vote == vote
             {
-                network.voted(raft_id, vote, answer.last_log_id, reads);
+                network.voted(raft_id, Voted { vote, last: answer.last_log_id, reads, is_outdated: false });
             }
             if network.asked().get(&raft_id) == Some(&vote) {
                 network.asked().remove(&raft_id);
@@ -475,16 +482,25 @@ impl RaftNetworkV2<LogTypes> for Client {
 }
 
 impl Client {
-    /// Adds the entries that the member is known to lack: see [`first_request`].
-    async fn complete_first(&self, request: &mut AppendEntriesRequest<LogTypes>) -> io::Result<()> {
+    /// The answer to a request that need not be sent: see [`search`].
+    async fn search(&self, request: &AppendEntriesRequest<LogTypes>) -> io::Result<Option<AppendResult<LogTypes>>> {
         // A majority may have elected this node before this voter has answered.
         while self.network.asked().get(&self.raft_id).is_some_and(|asked| asked.leader_id == request.vote.leader_id) {
             self.network.shared.env.sleep(ANSWER_PAUSE).await;
         }
-        match self.network.log_ended(self.raft_id, &request.vote).flatten() {
-            Some(last) => first_request::begin_at(last, request, &self.network.shared.store).await,
-            None => Ok(()),
+        let voted = self.network.voters().get(&self.raft_id).copied();
+        let voted = voted.filter(|voted| voted.vote.leader_id == request.vote.leader_id && !voted.is_outdated);
+        let Some(Voted { vote, last, reads, .. }) = voted else { return Ok(None) };
+        let answer = match last.filter(|_| reads == self.network.accepted().reads) {
+            Some(last) => search::answer(last, request, &self.network.shared.store).await?,
+            None => None,
+        };
+
+        // Only a conflict is followed by another probe.
+        if let Some(voted) = self.network.voters().get_mut(&self.raft_id).filter(|voted| voted.vote == vote) {
+            voted.is_outdated |= !matches!(answer, Some(Err(_)));
         }
+        Ok(answer)
     }
 
     /// Sends requests as they come, and returns the answers in the same order.

@@ -2,7 +2,6 @@
 
 mod crash;
 mod damage;
-mod first_request;
 mod full_disk;
 mod journal;
 mod machine;
@@ -10,6 +9,7 @@ mod members;
 mod messages;
 mod model;
 mod rebuild;
+mod search;
 mod snapshot;
 mod startup;
 mod store;

@@ -309,7 +309,8 @@ mod tests {
         holdings.drop(part(0, 4), |_| true).unwrap();
         assert_eq!(holdings.unlisted(path).unwrap(), [0, 7], "a dropped view is removed at the next start");
         std::fs::write(path.join(FILE), "{").unwrap();
-        assert!(Holdings::load(path).unwrap_err().to_string().contains("Remove the whole directory"));
+        assert_eq!(Holdings::load(path).unwrap().map(|rebuilt| (rebuilt.next, rebuilt.views)), Some((8, Vec::new())));
+        assert_eq!(std::fs::read_to_string(path.join(DAMAGED_FILE)).unwrap(), "{");
         std::fs::write(path.join(FILE), r#"{"version":2,"next":1,"views":[]}"#).unwrap();
         assert!(Holdings::load(path).unwrap_err().to_string().contains("version 2"));
     }

@@ -68,7 +68,7 @@ async fn compare(env: &Env, cluster: &ClusterContext, status: &SharedStatus) {
     let mut others = BTreeSet::<Name>::new();
     for finding in undecided {
         tracing::error!("this view differs from replicas, and a person must decide which is right: {finding}");
-        others.extend(finding.between.iter().filter(|node| **node != cluster.node).cloned());
+        others.extend(finding.contradicting(&cluster.node).cloned());
     }
     status.vitals().differing = others.into_iter().collect();
 }

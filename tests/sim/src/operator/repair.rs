@@ -146,12 +146,16 @@ async fn rebuild_log(site: &Site, machine: &Rc<Machine>) -> Result<()> {
     Ok(beam_disk::Disk::settled(&*disk).await?)
 }
 
+/// This warning has its remedy in its own text.
+pub fn is_about_timers(finding: &Finding) -> bool {
+    matches!(&finding.cause, Cause::LogNodeWarning { warning, .. } if warning.contains("Restart this node"))
+}
+
 async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
     let (operator, topology) = (&site.operator, site.topology());
     let machine = |node: &Name| site.machine(node).with_context(|| format!("there is no node {node}"));
-    // The warning about timers has its remedy in its own text.
-    if let Cause::LogNodeWarning { node, warning } = &finding.cause
-        && warning.contains("Restart this node")
+    if let Cause::LogNodeWarning { node, .. } = &finding.cause
+        && is_about_timers(finding)
     {
         site.recorder.note("operator", format!("restarts {node}"));
         machine(node)?.stop();

@@ -149,7 +149,7 @@ pub async fn half_of_the_replicas_differ(setup: Setup) -> Result<Site> {
     site.start(&FORGED).await?;
     site.cluster.additions.compare_every = seconds(20);
     site.cluster.reload_topology()?;
-    says(&site.diagnosed().await?, "and no majority says which is right")?;
+    says(&site.diagnosed().await?, "the view of view-va-1a differs from view-or-1a, view-or-1b, and no majority")?;
     ensure!(site.client.repairs().await?.records.is_empty(), "a view was rebuilt without a majority");
     Ok(site)
 }
