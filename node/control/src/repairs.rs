@@ -3,7 +3,6 @@
 use crate::health::one_line;
 use crate::partitions::describe;
 use beam_wire::message::repairs::{Action, Outcome, Record, Repairs};
-use beam_wire::time::display_duration;
 use serde_json::{Value, json};
 
 /// What was done or given up, and why.
@@ -23,7 +22,7 @@ pub fn sentence(Record { node, action, reason, outcome, .. }: &Record) -> String
     match outcome {
         Outcome::Begun => format!("{what}: {reason}"),
         Outcome::GivenUp => {
-            format!("Beam does not {what} again, after {times} times within {}: {reason}", display_duration(within))
+            format!("Beam does not {what} again, after {times} times within {} h: {reason}", within.as_secs() / 3600)
         }
     }
 }

@@ -205,7 +205,7 @@ impl KnownBackups {
 /// A damaged file is ignored, since the other log nodes and the writers know the same.
 fn read<T: DeserializeOwned + Default>(file: &MarkerFile, disk: &dyn Disk) -> T {
     let found = file.read(disk).unwrap_or_else(|error| {
-        tracing::warn!("this node knows less of its backups until their writers report again: {error}");
+        tracing::warn!("this node knows less of its backups until their writers report again: {}", error.finding());
         None
     });
     found.unwrap_or_default()

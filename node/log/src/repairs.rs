@@ -28,7 +28,7 @@ impl KnownRepairs {
     pub async fn open(env: &Env, disk: Arc<dyn Disk>) -> KnownRepairs {
         let files = disk.clone();
         let found: Option<Repairs> = env.blocking(move || FILE.read(&*files)).await.unwrap_or_else(|error| {
-            tracing::warn!("this node learns the record of repairs from the others again: {error}");
+            tracing::warn!("this node learns the record of repairs from the others again: {}", error.finding());
             None
         });
         let found = found.unwrap_or_default();

@@ -4,6 +4,7 @@
 //! the views of the old site know what has changed since. A patch is for one database. With `--into`, the command [saves](saved) those of all
 //! databases, which `beam backup apply` takes to the successor.
 
+mod applied;
 pub mod apply;
 mod saved;
 

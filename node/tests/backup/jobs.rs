@@ -96,6 +96,8 @@ fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
     site.write_file("saved/erased.rdfp", "TX .\nA <urn:s> <urn:p> \"2\" .\nTC .\n");
     assert!(!site.run("backup apply saved").status.success(), "a drop needs consent");
     for _ in 0..2 {
+        // The second restore loses what was applied.
+        site.lose_and_restore(&url);
         succeeds(&site.run("backup apply saved --yes"));
         for (name, values) in
             [("default", "1 2"), ("written", "1 2"), ("replaced", "2"), ("created", "2"), ("quiet", "1")]
@@ -105,4 +107,8 @@ fn one_command_saves_the_writes_of_all_databases_and_one_applies_them() {
         let list = succeeds(&site.run("database list"));
         assert!(!list.contains("dropped ") && !list.contains("brief"), "{list}");
     }
+
+    site.insert_in("replaced", 3);
+    assert!(succeeds(&site.run("backup apply saved --yes")).contains("skip `replaced`"));
+    site.has_in("replaced", "2 3");
 }

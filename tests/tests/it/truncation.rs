@@ -176,11 +176,12 @@ async fn story(world: SimWorld) -> Result<()> {
     written.check_content(&clients[ie]).await.context("after their return")?;
     written.more(here, 24).await?;
     let last = truncated_beyond(here, beyond).await.context("with all views")?;
-    let (decision, sentence) = retention(here, &topology).await?;
-    ensure!(
-        decision.despite.is_empty() && !matches!(decision.retained_for, Retention::MissingReplica { .. }),
-        "{sentence}"
-    );
+    // The newest checkpoints take a moment to become durable.
+    let is_as_before = |(decision, _): &(Truncation, String)| {
+        decision.despite.is_empty() && !matches!(decision.retained_for, Retention::MissingReplica { .. })
+    };
+    let retained = eventually("the log is retained for all views").within(SEVERAL_CHECKS).every_ms(1000);
+    retained.sees(async || retention(here, &topology).await, is_as_before).await?;
     for client in clients.values() {
         written.check_content(client).await?;
     }

@@ -106,7 +106,7 @@ pub fn refusal_choices(url: &str, kind: RefusalKind) -> String {
              and for a test with --copy"
         ),
         RefusalKind::Fenced => format!(
-            "save the writes that only this cluster has (docs/recover/restore.md): beam backup diverged {url}\n\
+            "save the writes that only this cluster has (docs/recover/restore.md): beam backup diverged {url} --into DIR\n\
              if the successor is a mistake: beam backup {url} --take-over\n\
              if this cluster is to go on as a separate database, {leave}"
         ),

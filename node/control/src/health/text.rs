@@ -298,7 +298,7 @@ impl fmt::Display for Remedy {
             }
             Remedy::RebuildLog(node) => write!(
                 f,
-                "wait while {node} archives its log and is replaced; if that does not begin, stop it, and before you start \
+                "wait while {node} archives its log and is replaced; if that does not begin and repairs are not paused, stop it, and before you start \
                  it again: beam log rebuild --data DIR"
             ),
             Remedy::RebuildDamagedLog { node, new_leader } => {

@@ -131,7 +131,10 @@ impl Witness {
     pub async fn load(&self, disk: Arc<dyn Disk>) {
         match self.env.blocking(move || witness_file::read(&*disk)).await {
             Ok(remembered) => self.state().remembered = remembered,
-            Err(e) => tracing::warn!("cannot read what the other log nodes had on disk; they report it again: {e}"),
+            Err(e) => tracing::warn!(
+                "cannot read what the other log nodes had on disk; they report it again: {}",
+                e.finding()
+            ),
         }
     }
 

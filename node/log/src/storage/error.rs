@@ -55,6 +55,14 @@ impl StoreError {
         io::Error::new(kind, self.to_string())
     }
 
+    /// The error without its remedy, for a file that a node can do without.
+    pub(crate) fn finding(&self) -> String {
+        match self {
+            Self::Corrupt { file, why } => format!("{file}: {why}"),
+            other => other.to_string(),
+        }
+    }
+
     /// Whether the files are not what was written, so that only a rebuild helps.
     pub fn is_damage(&self) -> bool {
         matches!(self, Self::Corrupt { .. } | Self::NoMetadata { .. })

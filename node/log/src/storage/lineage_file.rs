@@ -9,7 +9,7 @@ const FILE: MarkerFile = MarkerFile {
     name: "lineage",
     temporary_name: "lineage.new",
     format: 1,
-    if_damaged: ": remove the file, and the node learns its content from the other log nodes",
+    if_damaged: ". If you remove the file, the node learns its content from the other log nodes",
 };
 
 /// None if the node has not learned it yet.

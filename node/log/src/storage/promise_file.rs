@@ -12,7 +12,7 @@ const FILE: MarkerFile = MarkerFile { name: "promise", temporary_name: "promise.
 pub fn read(disk: &dyn Disk) -> Result<Option<Duration>, StoreError> {
     match FILE.read(disk) {
         Err(e @ (StoreError::Corrupt { .. } | StoreError::UnknownFormat { .. })) => {
-            tracing::warn!("the length of earlier promises is unknown: {e}");
+            tracing::warn!("the length of earlier promises is unknown: {}", e.finding());
             Ok(None)
         }
         result => result,

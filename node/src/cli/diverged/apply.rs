@@ -1,7 +1,8 @@
 //! `beam backup apply`: does at the successor what an old site has done to its databases since the fork.
 //!
-//! Each step has the same result when it is repeated, so the command can be run again after a failure.
+//! The command can be run again after a failure, and then skips the databases that are [finished](super::applied).
 
+use super::applied::{self, Applied};
 use super::saved::{self, Change, Fate};
 use crate::cli::connect::Connection;
 use crate::cli::consent::{Consent, print_plan};
@@ -47,9 +48,17 @@ pub async fn run(args: Args) -> Result<()> {
         args.consent.ask(&format!("{plan}\nA drop also removes what the successor has written to that database"))?;
     }
     let apply_all = async |client: &Client| {
-        for change in &changes {
-            let context = || format!("stopped at `{}`: fix that, and run the command again", change.name);
+        let mut applied = Applied::read(&args.directory)?;
+        // A directory that cannot be written must show before the first change.
+        applied.save()?;
+        for change @ Change { name, .. } in &changes {
+            if applied.has(client, name).await? {
+                args.report.line(format_args!("skip `{name}`: {} says that it was applied", applied::FILE));
+                continue;
+            }
+            let context = || format!("stopped at `{name}`: fix that, and run the command again");
             apply(&args, client, change).await.with_context(context)?;
+            applied.add(client, name).await.with_context(context)?;
         }
         Ok(())
     };
@@ -82,6 +91,10 @@ async fn apply(args: &Args, client: &Client, change: &Change) -> Result<()> {
     if !exists && matches!(fate, Fate::Created | Fate::Replaced) {
         client.create_database(name.as_str()).await?;
     }
+    ensure!(
+        exists || *fate != Fate::Written,
+        "the successor has dropped `{name}`: restore that database, or remove it from databases.json"
+    );
     match change.patch_in(&args.directory) {
         Some(path) => patch::apply_saved(&path, &client.database(name.as_str()), args.report).await,
         None => Ok(()),

@@ -98,18 +98,12 @@ impl Holdings {
     /// Refuses the directory of a spare if it has the files of a view 0, which the spare would delete after it has taken over.
     pub fn check_unused(directory: &Path) -> Result<(), OpenError> {
         let io = |why| OpenError::Io { directory: directory.to_owned(), why };
-        if !directory.exists() {
+        if Identity::read(directory).map_err(io)?.is_new() {
             return Ok(());
         }
-        for entry in std::fs::read_dir(directory).map_err(io)? {
-            let entry = entry.map_err(io)?;
-            if entry.path().is_file() && !entry.file_name().to_string_lossy().starts_with("holdings") {
-                let why = "it has the data of a view, but topology.toml makes this node a spare. Delete the directory, or remove \
-                           `spare = true`";
-                return Err(io(io::Error::new(io::ErrorKind::AlreadyExists, why)));
-            }
-        }
-        Ok(())
+        let why = "it has the data of a view, but topology.toml makes this node a spare. Delete the directory, or remove \
+                   `spare = true`";
+        Err(io(io::Error::new(io::ErrorKind::AlreadyExists, why)))
     }
 
     /// Reads the list from a node's view directory; none if there is none.

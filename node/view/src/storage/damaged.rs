@@ -10,15 +10,19 @@ use std::path::Path;
 use std::{fs, io};
 
 const DAMAGED: &str = "damaged";
+/// A new copy and its merges take up to so many times the size of the old files.
+const ROOM_FACTOR: u64 = 2;
+/// This share of the disk must be free besides.
+const RESERVE_ONE_IN: u64 = 10;
 
 impl Store {
-    /// Moves the data of a directory there, unless more than half of the disk is in use. Refused while it is open.
+    /// Moves the data of a directory there, unless the disk has no room for them beside a new copy. Refused while it is open.
     pub fn keep_damaged(directory: &Path, disks: &dyn Disks) -> Result<(), OpenError> {
         let _locked = lock_directory(directory)?;
         let kept = directory.join(DAMAGED);
         let keep = || {
             remove_if_present(&kept)?;
-            if disks.space(directory).is_some_and(|space| space.free_bytes < space.total_bytes / 2) {
+            if !has_room(disks, directory) {
                 tracing::warn!("the damaged files of this view are deleted: the disk has no room to keep them");
                 return Ok(());
             }
@@ -41,4 +45,15 @@ pub(super) fn remove_damaged(directory: &Path) -> io::Result<bool> {
     let kept = directory.join(DAMAGED);
     let exists = kept.exists();
     remove_if_present(&kept).map(|()| exists)
+}
+
+fn has_room(disks: &dyn Disks, directory: &Path) -> bool {
+    let Some(space) = disks.space(directory) else { return true };
+    let measure = || {
+        let disk = disks.open(&directory.join(SEGMENTS))?;
+        disk.list()?.iter().map(|name| disk.len(name)).sum::<io::Result<u64>>()
+    };
+    // Files that cannot be measured take at most what is in use.
+    let bytes = measure().unwrap_or(space.total_bytes.saturating_sub(space.free_bytes));
+    space.free_bytes >= bytes * ROOM_FACTOR + space.total_bytes / RESERVE_ONE_IN
 }

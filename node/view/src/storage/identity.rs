@@ -26,7 +26,7 @@ impl Identity {
     }
 
     /// Whether the directory has no data, or only that of a discarded view.
-    pub(super) fn is_new(&self) -> bool {
+    pub fn is_new(&self) -> bool {
         self.text.is_none()
     }
 

@@ -64,6 +64,7 @@ impl Site {
     async fn start_with(world: SimWorld, topology: TopologyBuilder, additions: Additions) -> Result<Site> {
         let mut cluster = SimCluster::prepare(world, 0.0, |standard| *standard = topology.build())?;
         cluster.additions = additions;
+        cluster.lifetime = seconds(24 * 3600);
         for node in &cluster.topology.clone().nodes {
             cluster.start_node(&node.name).await?;
         }

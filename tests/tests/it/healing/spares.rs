@@ -102,6 +102,13 @@ async fn waiting(world: SimWorld) -> Result<()> {
     site.change(Change::Return { datacenter: name("va") }).await?;
     site.until("the next spare has taken over", |health| health.replaced == [name("va-2")].into()).await?;
 
+    // It takes over again if it loses its list of views.
+    site.cluster.kill_node(&name("spare-b"), Loss::Nothing).await;
+    std::fs::remove_file(site.cluster.view_directory(&name("spare-b")).join("holdings.json"))?;
+    site.cluster.start_node(&name("spare-b")).await?;
+    site.until("it serves again", |health| health.replaced == [name("va-2")].into() && health.is_fully_replicated)
+        .await?;
+
     // The replica returns as a spare, stays one over a restart, and takes over in its turn.
     site.cluster.return_datacenter(&name("va")).await?;
     let are_free = |health: &Health| health.findings.is_empty() && spares(health) == ["va-2:", "spare-a:"];
