@@ -50,7 +50,12 @@ pub fn run(args: Args) -> Result<()> {
     let report = runtime()?.block_on(async {
         let (env, views) = open_views(&args.connection).await?;
         let limit = if args.scan { SCAN_TIMEOUT } else { args.connection.limit() };
-        anyhow::Ok(verify(&env, &views, args.scan, env.now() + limit).await)
+        let mut report = verify(&env, &views, args.scan, env.now() + limit).await;
+        if !report.missing.is_empty() {
+            let (_, _, log, _) = args.connection.open_nodes().await?;
+            report.leave_out_replaced(&log.repairs().await);
+        }
+        anyhow::Ok(report)
     })?;
     match args.output {
         Output::Json => println!("{}", serde_json::to_string_pretty(&document(&report))?),

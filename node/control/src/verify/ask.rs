@@ -3,6 +3,7 @@
 use super::compare::{self, Finding, Unverified, ViewChecksums, compare};
 use beam_remote::view::{Asking, RemoteViews, View, Views};
 use beam_wire::env::Env;
+use beam_wire::message::repairs::Repairs;
 use beam_wire::message::view::{ViewVerify, ViewVerifyReply};
 use beam_wire::{CallError, Code, LogIndex, Name, Space, Version};
 use futures::StreamExt;
@@ -43,6 +44,11 @@ impl Report {
     /// Whether nothing differs.
     pub fn all_agree(&self) -> bool {
         self.findings.is_empty()
+    }
+
+    /// Forgets the missing views that spares have replaced: the cluster is whole without them.
+    pub fn leave_out_replaced(&mut self, repairs: &Repairs) {
+        self.missing.retain(|(node, _)| !repairs.is_replaced(node, beam_wire::Role::View));
     }
 }
 

@@ -85,9 +85,10 @@ impl Instance {
                 "this view cannot note what it applies, so an entry that ends its process is not found: {why}"
             );
         }
-        let comparing = lifecycle.cluster.clone().map(|cluster| {
-            env.tasks().serve("view.compare", compare_regularly(env.clone(), cluster, status.clone(), service.clone()))
-        });
+        let comparing = lifecycle
+            .cluster
+            .clone()
+            .map(|cluster| env.tasks().serve("view.compare", compare_regularly(env.clone(), cluster, status.clone())));
         let following = env.tasks().own::<ViewError>("view.follow", lifecycle.run_contained(data, log));
         let scanning = scan_every.map(|every| {
             let scanning = scan_regularly(env.clone(), every, status.clone(), service.clone());

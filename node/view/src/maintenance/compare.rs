@@ -5,7 +5,6 @@
 
 use crate::error::ViewError;
 use crate::lifecycle::options::ClusterContext;
-use crate::serve::service::CurrentService;
 use crate::status::SharedStatus;
 use beam_control::verify::compare::{Finding, What};
 use beam_control::verify::verify;
@@ -25,7 +24,7 @@ const COMPARE_WITHIN: Duration = Duration::from_secs(60);
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 
 /// Never returns.
-pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<SharedStatus>, current: CurrentService) {
+pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<SharedStatus>) {
     let interval =
         || cluster.directory.topology().map_or_else(Additions::default, |topology| topology.additions()).compare_every;
     // Replicas that have started together take different turns.
@@ -33,11 +32,10 @@ pub async fn compare_regularly(env: Env, cluster: ClusterContext, status: Arc<Sh
     let mut compared = env.now();
     loop {
         env.sleep(LOOK_EVERY).await;
-        let is_due = env.now() - compared >= interval().mul_f64(share);
-        // A fresh copy has a comparison of its own, which also suspects its source.
-        let is_settled = status.state() == ViewState::Serving
-            && current.get().is_some_and(|service| !service.store.awaits_comparison());
-        if is_due && is_settled {
+        // A fresh copy first has a comparison of its own, which also suspects its source.
+        if status.state() != ViewState::Serving {
+            compared = env.now();
+        } else if env.now() - compared >= interval().mul_f64(share) {
             compare(&env, &cluster, &status).await;
             compared = env.now();
         }

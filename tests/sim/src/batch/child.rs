@@ -14,7 +14,7 @@ use tracing_subscriber::filter::Targets;
 
 /// Without optimisation, the future of a whole cluster needs a large stack.
 const STACK_BYTES: usize = 256 << 20;
-/// A run that computes for longer than this is spinning: virtual time advances only while all tasks wait.
+/// A run that computes for longer than this in a simulated hour is spinning: virtual time advances only while all tasks wait.
 const PROCESSOR_SECONDS_MAX: u64 = if cfg!(debug_assertions) { 1800 } else { 300 };
 /// A whole cluster with its few thousand facts needs a fraction of this.
 const MEMORY_KIB_MAX: u64 = 2 << 20;
@@ -100,8 +100,9 @@ impl Order {
 
 /// What that process does.
 pub fn serve(args: &Args) -> Result<ExitCode> {
-    setrlimit(Resource::Cpu, Rlimit { current: Some(PROCESSOR_SECONDS_MAX), maximum: Some(PROCESSOR_SECONDS_MAX) })?;
     let order = Order::new(args, args.seeds[0].start);
+    let seconds = Some(PROCESSOR_SECONDS_MAX * (1 + order.scenario().length.as_secs() / 3600));
+    setrlimit(Resource::Cpu, Rlimit { current: seconds, maximum: seconds })?;
     let logged = logged()?;
     let run = move || run::run(order.scenario(), order.planted, logged);
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(run)?;

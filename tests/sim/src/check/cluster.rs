@@ -60,7 +60,10 @@ fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
 
 /// As `beam verify`. Fails if a view was not compared, or has found its data damaged.
 pub async fn compare_views(site: &Site, scan: bool) -> Result<()> {
-    let report = verify(&site.env, &site.operator.views(), scan, site.env.now() + ANSWERS_WITHIN).await;
+    let mut report = verify(&site.env, &site.operator.views(), scan, site.env.now() + ANSWERS_WITHIN).await;
+    if !report.missing.is_empty() {
+        report.leave_out_replaced(&site.operator.log.repairs().await);
+    }
     let has_bad_disk = |node: &Name| {
         site.recorder.is_damaged(node.as_str(), Role::View) || site.recorder.failed_disks.borrow().contains(node)
     };
