@@ -43,8 +43,6 @@ listed! {
         JournalNotSynced,
         /// An entry counts as chosen once one voter has it.
         AckBeforeQuorum,
-        /// A restarted leader continues to lead without an election.
-        LeaderRestored,
         /// A reader of the latest version joins a question to the log that is already under way.
         ReadIndexReused,
         /// Views forget the id of a transaction after a few entries.

@@ -7,7 +7,6 @@ use crate::types::LogNode;
 use beam_wire::error::CallError;
 use beam_wire::identity::Identity;
 use beam_wire::ids::Name;
-use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::LiveTopology;
 use openraft::{Config, ConfigError, SnapshotPolicy};
 use std::sync::Arc;
@@ -106,13 +105,12 @@ impl LogOptions {
 
     pub(crate) fn openraft(&self, timers: Timers) -> Result<Config, ConfigError> {
         let ms = |d: Duration| d.as_millis() as u64;
-        let mut config = Config {
+        let config = Config {
             cluster_name: self.cluster.to_string(),
             heartbeat_interval: ms(timers.heartbeat),
             election_timeout_min: ms(timers.election_min),
             election_timeout_max: ms(timers.election_max),
-            // A restarted leader that lost its unflushed tail would write other entries at the indexes of acknowledged
-            // ones.
+            // A restarted leader would stand for election at once, also if it must abstain.
             enable_leader_restore: Some(false),
             // A node that comes back does not disturb a healthy leader.
             enable_pre_vote: Some(true),
@@ -131,9 +129,6 @@ impl LogOptions {
             api_batch_linger_ms: Some(0),
             ..Config::default()
         };
-        if is_planted(Bug::LeaderRestored) {
-            config.enable_leader_restore = Some(true);
-        }
         config.validate()
     }
 }
