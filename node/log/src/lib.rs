@@ -33,7 +33,7 @@
 //! was replaced ([`superseded`](recovery::superseded)).
 //!
 //! A follower acknowledges an append after one round trip to the leader, because the voters tell one another what they have
-//! flushed ([`commits`](consensus::commits)). A new leader knows at once which entries a follower lacks that voted for
+//! flushed ([`commits`](consensus::commits)). A new leader knows at once where the log of each voter ends that has elected
 //! it ([`search`](consensus::search)).
 
 mod append;

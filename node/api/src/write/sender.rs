@@ -20,7 +20,7 @@ pub(crate) enum Privilege {
 pub(crate) struct Sender {
     pub writer: Writer,
     pub privilege: Privilege,
-    /// It could as well remove the shapes, and validates the stored data by itself.
+    /// Whether this is a large copy, which is validated after its commit. Only admins may ask for that, since they may remove shapes anyway.
     pub skips_validation: bool,
 }
 

@@ -24,7 +24,7 @@ pub(super) enum Purpose {
 pub(super) struct Leftovers {
     directory: PathBuf,
     _lock: File,
-    /// It waits until its input ends.
+    /// A shell that removes the directory when its stdin closes, as it does if this process is killed.
     remover: Option<Child>,
 }
 

@@ -23,7 +23,7 @@ use std::time::Duration;
 pub struct Takeover {
     /// The dead replica.
     pub from: Name,
-    /// Its ranges.
+    /// The ranges that the spare takes over.
     pub serves: Vec<Served>,
 }
 

@@ -29,7 +29,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 const REQUESTS_MIN: u64 = 30;
 /// A move must save a fifth of the time, so that noise and an even load do not move the leader back.
 const SAVED_ONE_IN: u32 = 5;
-/// It must also save more than the jitter between machines of one site.
+/// A move must also save more than the jitter between machines of one site.
 const SAVED_MIN: Duration = Duration::from_millis(2);
 
 /// Counts the appends and linearizable reads that clients send to this node.

@@ -158,7 +158,7 @@ impl LeaderPlacement {
             // Even a drained datacenter is a better place than a disk that hangs: see `super::hung_disk`.
             let drained = if store.hangs() { BTreeSet::new() } else { store.machine().course.drained.clone() };
             let layout = group.options.layout();
-            let better = self.demands.read(Option::clone).filter(|_| layout.preferred.is_none());
+            let better = if layout.preferred.is_some() { None } else { self.demands.read(Option::clone) };
             let preferred = layout.preferred.as_ref().or(better.as_ref().map(|better| &better.datacenter));
             let (here, witnesses) = (&group.options.datacenter, &layout.witnesses);
             let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);

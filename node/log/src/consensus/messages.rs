@@ -134,10 +134,10 @@ pub const READS_HINTS: &[u8] = &[1];
 /// Why the receiver of a pipe has not accepted a request.
 #[derive(Serialize, Deserialize)]
 pub enum Refusal {
-    /// Its log lacks the entry before those of the request.
+    /// The receiver's log lacks the entry that precedes the request's entries.
     Conflict(StoredLogId),
     HigherVote(StoredVote),
-    /// The same, with some ids of its log, which save the leader a search.
+    /// As `Conflict`, with some ids of the receiver's log, which save the leader a search.
     ConflictWithHint(StoredLogId, Vec<StoredLogId>),
 }
 
