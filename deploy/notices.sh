@@ -37,3 +37,6 @@ done <<<"$libraries"
 
 printf '\n======== world-atlas 2.0.2 (ISC), the base map of the web page\n'
 sed -En '/^\/\/ Made with Natural Earth/,/^$/ s|^// ?||p' node/gateway/src/page/assets/world.js
+
+printf '\n======== schema.org 30.0 (CC-BY-SA-3.0), the terms of the built-in JSON-LD context\n'
+sed -En 's/^# //p' node/rdf/src/read/jsonld/schema_org.txt

@@ -68,6 +68,7 @@ mod bulk;
 mod client;
 mod condition;
 pub mod config;
+mod contexts;
 mod copies;
 mod copy;
 mod databases;

@@ -15,7 +15,7 @@ use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::resilience::Window;
 use beam_wire::{Code, Position, Term, Version};
 use futures::TryFutureExt;
-use futures::stream::{FuturesUnordered, Stream, StreamExt};
+use futures::stream::{FuturesUnordered, Stream, StreamExt, TryStreamExt};
 use same_database::SameDatabase;
 use std::collections::BTreeSet;
 use std::pin::{Pin, pin};
@@ -182,7 +182,7 @@ impl Client {
         options: LoadOptions,
         report: impl FnMut(LoadEvent<'_>),
     ) -> Result<LoadProgress, LoadError<E>> {
-        self.load_batches(None, batches, options, report).await
+        self.load_batches(None, batches.map_ok(|batch| (batch, Vec::new())), options, report).await
     }
 
     /// As [`Client::load_with`], for the facts of one file of a load that the [history](Client::history_rows) lists as one row.
@@ -198,13 +198,32 @@ impl Client {
         options: LoadOptions,
         report: impl FnMut(LoadEvent<'_>),
     ) -> Result<LoadProgress, LoadError<E>> {
-        self.load_batches(Some((load, file)), batches, options, report).await
+        let batches = batches.map_ok(|batch| {
+            let files = vec![(file.to_owned(), batch.len() as u64)];
+            (batch, files)
+        });
+        self.load_files(load, batches, options, report).await
+    }
+
+    /// As [`Client::load_file`]. Each batch comes with the names of its files, and the number of its facts from each.
+    ///
+    /// # Errors
+    /// As [`Client::load`].
+    #[doc(hidden)]
+    pub async fn load_files<E>(
+        &self,
+        load: &NamedLoad,
+        batches: impl Stream<Item = Result<(Builder, Vec<(String, u64)>), E>>,
+        options: LoadOptions,
+        report: impl FnMut(LoadEvent<'_>),
+    ) -> Result<LoadProgress, LoadError<E>> {
+        self.load_batches(Some(load), batches, options, report).await
     }
 
     async fn load_batches<E>(
         &self,
-        file: Option<(&NamedLoad, &str)>,
-        batches: impl Stream<Item = Result<Builder, E>>,
+        named: Option<&NamedLoad>,
+        batches: impl Stream<Item = Result<(Builder, Vec<(String, u64)>), E>>,
         options: LoadOptions,
         mut report: impl FnMut(LoadEvent<'_>),
     ) -> Result<LoadProgress, LoadError<E>> {
@@ -228,11 +247,11 @@ impl Client {
                         let now = self.env().now();
                         bytes_in_flight -= bytes;
                         window.answered(ahead_bytes, now - at, HORIZON, now - began);
-                        let known = file.map_or(loaded.version, |(load, _)| load.reached());
+                        let known = named.map_or(loaded.version, NamedLoad::reached);
                         if let Err(error) = self.still_has(known, version, options.patience).await {
                             return Err(LoadError::Write { loaded, error: Box::new(error) });
                         }
-                        file.inspect(|(load, _)| load.reach(version));
+                        named.inspect(|load| load.reach(version));
                         loaded.facts += facts;
                         loaded.transactions += 1;
                         loaded.version = loaded.version.max(Some(version));
@@ -252,13 +271,13 @@ impl Client {
                     probe_at = self.env().now() + SILENCE_MAX;
                 }
                 batch = batches.next(), if reads => match batch {
-                    Some(Ok(batch)) => {
+                    Some(Ok((batch, files))) => {
                         if writes.is_empty() {
                             probe_at = self.env().now() + SILENCE_MAX;
                         }
                         bytes_in_flight += batch.bytes();
                         let sent = Sent { bytes: batch.bytes(), ahead_bytes: bytes_in_flight, at: self.env().now() };
-                        let writing = self.write_batch(started, batch, file, database, options.patience);
+                        let writing = self.write_batch(started, batch, named.map(|load| (load, files)), database, options.patience);
                         writes.push(writing.map_ok(move |written| (written, sent)));
                         started += 1;
                     }
@@ -318,15 +337,18 @@ impl Client {
         &self,
         number: u64,
         mut batch: Builder,
-        file: Option<(&NamedLoad, &str)>,
+        files: Option<(&NamedLoad, Vec<(String, u64)>)>,
         database: &SameDatabase,
         patience: Duration,
     ) -> Result<(u64, u64, Version), ClientError> {
         let (facts, deadline) = (batch.len() as u64, self.env().now() + patience);
         let client = self.for_load().ending(deadline);
-        if let Some((load, name)) = file {
-            let receipt = self.retry_until(deadline, async || client.load_receipt(load, name, facts).await).await?;
-            receipt.into_iter().try_for_each(|receipt| batch.insert(receipt, Some(Receipt::graph())))?;
+        if let Some((load, files)) = files {
+            for (name, facts) in files {
+                let receipt =
+                    self.retry_until(deadline, async || client.load_receipt(load, &name, facts).await).await?;
+                receipt.into_iter().try_for_each(|receipt| batch.insert(receipt, Some(Receipt::graph())))?;
+            }
         }
         let mut write = if batch.bytes() <= BATCH_BYTES_MAX {
             let id = self.retry_until(deadline, async || client.generate_id().await).await?;

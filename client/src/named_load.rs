@@ -2,6 +2,7 @@
 
 use crate::client::{Client, lock};
 use crate::error::ClientError;
+use crate::load::LOADS_IN_FLIGHT;
 use crate::reach::Changes;
 use beam_wire::Version;
 use beam_wire::command::Builder;
@@ -10,6 +11,7 @@ use beam_wire::message::Kind;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::loads::{ApiFindLoad, LoadId, LoadSpan};
 use beam_wire::{Position, Term};
+use futures::{StreamExt, TryStreamExt, stream};
 use std::sync::{Mutex, OnceLock};
 
 /// The receipts that one transaction deletes: they fit into one log entry.
@@ -101,11 +103,17 @@ impl Client {
     #[doc(hidden)]
     pub async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
         let receipts = std::mem::take(&mut *lock(&load.receipts));
-        for some in receipts.chunks(DELETED_AT_ONCE) {
+        let delete = |some: &[[Term; 3]]| {
             let mut deletes = Builder::new();
-            some.iter().try_for_each(|fact| deletes.delete(fact.clone(), Some(Receipt::graph())))?;
-            self.write(deletes).await?;
-        }
+            let added = some.iter().try_for_each(|fact| deletes.delete(fact.clone(), Some(Receipt::graph())));
+            async move {
+                added?;
+                self.write(deletes).await.map(drop)
+            }
+        };
+        let deletes = Vec::from_iter(receipts.chunks(DELETED_AT_ONCE).map(delete));
+        stream::iter(deletes).buffer_unordered(LOADS_IN_FLIGHT).try_collect::<()>().await?;
+
         let Some(id) = lock(&load.resumed).take() else { return Ok(()) };
         let of_load = format!("VALUES ?key {{ <{SUBJECT}> }} ?key ?shelf ?text FILTER STRSTARTS(?text, '{id} ')");
         self.delete_receipts_where(&of_load).await

@@ -1,18 +1,16 @@
 //! Loads files of facts through the SDK, many transactions in flight.
 //!
-//! `load/files.rs` finds the files; `record.rs` remembers how far a load is, so that it can go on after an interruption; `skipped.rs` lists what
-//! was invalid; `replace.rs` makes a graph what files say, in one transaction.
+//! `load/files.rs` finds the files; `record.rs` remembers how far a load is, so that it can go on after an interruption; `list.rs` lists what
+//! was skipped or repaired; `replace.rs` makes a graph what files say, in one transaction.
 
 pub mod files;
+pub mod list;
 pub mod record;
 pub mod replace;
-pub mod skipped;
 
 use beam_client::{Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress, NamedLoad};
-use beam_rdf::batch::{BatchError, Batches, Mark};
+use beam_rdf::batch::{Batch, BatchError, Batches, Mark};
 use futures::TryStreamExt;
-use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
 /// What happens during [`load_with`].
 pub enum Event<'a> {
@@ -20,11 +18,28 @@ pub enum Event<'a> {
     Committed {
         /// The progress.
         loaded: LoadProgress,
-        /// All facts before this place are committed.
-        reached: Option<&'a Mark>,
+        /// The further batches that are now committed with all before them.
+        complete: &'a [Written],
     },
     /// The cluster can't commit now. The load waits.
     Waiting(&'a ClientError),
+}
+
+/// A batch without its facts.
+pub struct Written {
+    /// See [`Batch::files`].
+    pub files: Vec<(usize, u64)>,
+    /// Where it ends.
+    pub end: Mark,
+}
+
+/// Makes a load one row of the history.
+#[derive(Clone, Copy)]
+pub struct History<'a> {
+    /// The row.
+    pub load: &'a NamedLoad,
+    /// The names of the files, by their numbers in the batches.
+    pub names: &'a [String],
 }
 
 /// Writes each batch as one transaction. `progress` is called after each acknowledged one. If a batch can't be read, those before it are
@@ -43,48 +58,32 @@ pub async fn load(
     load_with(client, None, batches, LoadOptions::default().in_flight(in_flight), report).await
 }
 
-/// As [`load`], and reports how far the load is. With a named load and the name of a file, the history lists it as a part of that load.
+/// As [`load`], and reports how far the load is.
 pub async fn load_with(
     client: &Client,
-    file: Option<(&NamedLoad, &str)>,
+    history: Option<History<'_>>,
     batches: Batches,
     options: LoadOptions,
     mut report: impl FnMut(Event<'_>),
 ) -> Result<LoadProgress, LoadError<BatchError>> {
-    let ends = Ends::default();
-    let (mut before, mut reached) = (0, None);
-    let stream = batches.in_parallel(client.env()).map_ok(|batch| {
-        ends.push(batch.end);
-        batch.builder
+    let (sender, in_flight) = std::sync::mpsc::channel();
+    let stream = batches.in_parallel(client.env()).map_ok(move |Batch { builder, files, end, .. }| {
+        let named = history
+            .map(|history| Vec::from_iter(files.iter().map(|(file, facts)| (history.names[*file].clone(), *facts))));
+        sender.send(Written { files, end }).expect("the receiver lives as long as the load");
+        (builder, named.unwrap_or_default())
     });
-    let report = |event: LoadEvent<'_>| match event {
+    let mut before = 0;
+    let report = move |event: LoadEvent<'_>| match event {
         LoadEvent::Committed { loaded, complete } => {
-            reached = ends.take(complete - before).or(reached.take());
-            before = complete;
-            report(Event::Committed { loaded, reached: reached.as_ref() });
+            let further = complete - std::mem::replace(&mut before, complete);
+            report(Event::Committed { loaded, complete: &Vec::from_iter(in_flight.try_iter().take(further as usize)) });
         }
         LoadEvent::Waiting { error } => report(Event::Waiting(error)),
         _ => {}
     };
-    match file {
-        Some((load, name)) => client.load_file(load, name, stream, options, report).await,
-        None => client.load_with(stream, options, report).await,
-    }
-}
-
-/// Where the batches end that were read, from the first one on that is not known to be committed.
-#[derive(Default)]
-struct Ends(Mutex<VecDeque<Mark>>);
-
-impl Ends {
-    fn push(&self, end: Mark) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).push_back(end);
-    }
-
-    /// Removes the first ones, and returns the last of them.
-    fn take(&self, count: u64) -> Option<Mark> {
-        let mut ends = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let count = ends.len().min(count as usize);
-        ends.drain(..count).next_back()
+    match history {
+        Some(History { load, .. }) => client.load_files(load, stream, options, report).await,
+        None => client.load_with(stream.map_ok(|(builder, _)| builder), options, report).await,
     }
 }

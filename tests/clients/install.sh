@@ -2,6 +2,7 @@
 # Installs the clients into a directory, and prints the exports with which the tests find them.
 set -euo pipefail
 [[ $# -eq 1 ]] || { echo "usage: eval \"\$($0 DIR)\"" >&2; exit 2; }
+here=$(cd "$(dirname "$0")" && pwd)
 mkdir -p "$1/bin"
 cd "$1"
 
@@ -34,8 +35,15 @@ if command -v mvn >/dev/null; then
         rm -r partial
     fi
     printf 'export BEAM_KEYCLOAK=%q\n' "$PWD/keycloak-$keycloak"
+
+    if ! cmp --silent "$here/jena-5.xml" jena-5/pom.xml; then
+        rm -rf jena-5
+        mvn --quiet --batch-mode --file "$here/jena-5.xml" dependency:copy-dependencies -DoutputDirectory="$PWD/jena-5" >&2
+        cp "$here/jena-5.xml" jena-5/pom.xml
+    fi
+    printf 'export BEAM_JENA_5=%q\n' "$PWD/jena-5/*"
 else
-    echo "Keycloak is not installed: it needs Maven" >&2
+    echo "Keycloak and Jena 5 are not installed: they need Maven" >&2
 fi
 
 # Debian has the classes of Jena's commands, but no scripts that start them.

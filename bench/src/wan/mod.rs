@@ -10,6 +10,7 @@ mod echo;
 mod etcd;
 mod existing;
 mod failover;
+mod files;
 mod html;
 mod latency;
 mod loss;
@@ -67,6 +68,9 @@ pub struct Args {
     /// With --mbit: what each writer writes
     #[arg(long, default_value_t = 40, value_name = "MIB", requires = "mbit")]
     mib: usize,
+    /// Measure only `beam load` of this many small files, compared with one file that has their facts
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["mbit", "cuts", "topology", "etcd", "against", "html", "faults"])]
+    files: Option<usize>,
     /// Measure the existing cluster of this topology from here. Nothing fails, and all writes go to a graph of their own, which is
     /// cleared at the end
     #[arg(long, value_name = "FILE", conflicts_with = "profile")]
@@ -117,6 +121,10 @@ pub fn run(args: Args, json: bool) -> Result<()> {
         std::fs::write(file, "").with_context(|| format!("cannot write {}", file.display()))?;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    if let Some(count) = args.files {
+        ensure!((1..=1_000_000).contains(&count), "--files must be 1 to 1000000");
+        return runtime.block_on(files::measure(Profile::load(&args.profile)?, count))?.print(json);
+    }
     if let Some(mbit) = args.mbit {
         ensure!((1.0..=100_000.0).contains(&mbit), "--mbit must be 1 to 100000");
         ensure!((1..=4096).contains(&args.mib), "--mib must be 1 to 4096");

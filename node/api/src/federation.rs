@@ -160,12 +160,14 @@ impl beam_engine::Web for Calls {
         &'a self,
         url: &'a str,
         graph: Option<&'a str>,
+        contexts: beam_rdf::read::StoredContexts,
         memory: Arc<Memory>,
     ) -> BoxStream<'a, Result<Vec<Quad>>> {
         Box::pin(try_fn_stream(move |out| async move {
             let Received { response, body, _held } = self.fetch(url, None, &memory).await?;
-            let options =
-                beam_rdf::read::Options { graph: graph.map(|iri| Term::Iri(iri.into())), ..response.options(url) };
+            let mut options = response.options(url);
+            options.graph = graph.map(|iri| Term::Iri(iri.into()));
+            options.contexts.stored = Arc::new(contexts);
             let allowance = Allowance::new(EXPANSION_MAX * self.allowed.policy.response_bytes, memory.max as u64)
                 .holding_little_text();
             let _cancel = Cancel(allowance.clone());

@@ -78,7 +78,7 @@ mod update;
 mod values;
 mod web;
 
-pub use beam_sparql::{calls_out, words};
+pub use beam_sparql::{STAR_VERSION, calls_out, words};
 pub use bindings::parse_term;
 pub use context::Options;
 pub use data::{

@@ -1,7 +1,7 @@
 //! What SERVICE and LOAD ask of other servers.
 
 use crate::{Held, Limits, Memory, QueryError, Result};
-use beam_rdf::read::Quad;
+use beam_rdf::read::{Quad, StoredContexts};
 use beam_rdf::solutions::Row;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -46,11 +46,12 @@ pub trait Web: Send + Sync + std::fmt::Debug {
     /// Asks an endpoint. The response and its rows count against `memory`.
     fn select<'a>(&'a self, url: &'a str, select: Select, memory: Arc<Memory>) -> BoxFuture<'a, Result<Selected>>;
 
-    /// The facts of a document, a bounded amount at a time. Its triples go into `graph`.
+    /// The facts of a document, a bounded amount at a time. Its triples go into `graph`. `contexts` are those of the database.
     fn load<'a>(
         &'a self,
         url: &'a str,
         graph: Option<&'a str>,
+        contexts: StoredContexts,
         memory: Arc<Memory>,
     ) -> BoxStream<'a, Result<Vec<Quad>>>;
 }

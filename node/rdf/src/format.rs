@@ -55,6 +55,30 @@ impl Format {
         let (name, _) = Compression::of_name(&name);
         Format::from_name(name.rsplit_once('.')?.1)
     }
+
+    /// The format of a name or a media type that says RDF-star. Beam only reads those.
+    pub fn of_star_name(name: &str) -> Option<Format> {
+        Some(match name.to_ascii_lowercase().as_str() {
+            "nts" => Format::NTriples,
+            "nqs" => Format::NQuads,
+            "ttls" | "turtlestar" | "application/x-turtlestar" | "text/x-turtlestar" | "text/turtle-star" => {
+                Format::Turtle
+            }
+            "trigs" | "trigstar" | "application/x-trigstar" | "application/trig-star" => Format::TriG,
+            _ => return None,
+        })
+    }
+
+    /// As [`Format::of_path`], for a file that says RDF-star.
+    pub fn of_star_path(path: &Path) -> Option<Format> {
+        let name = path.file_name()?.to_string_lossy();
+        Format::of_star_name(Compression::of_name(&name).0.rsplit_once('.')?.1)
+    }
+
+    /// The format of a file that is read, by its extension.
+    pub fn of_input(path: &Path) -> Option<Format> {
+        Format::of_path(path).or_else(|| Format::of_star_path(path))
+    }
 }
 
 /// A compression of whole files.

@@ -4,7 +4,7 @@
 //! compressed or in zip archives, as a stream. [`batch`] splits the stream into transactions, on all cores. [`mod@write`] writes rows and
 //! triples in the SPARQL result formats, [`quads`] facts of any graph, and [`readable`] terms for people. [`prefixes`] has common prefixes,
 //! [`mod@format`] the names of formats, and [`convert`] converts between the parsers' terms and Beam's. [`solutions`] reads the results of
-//! other servers.
+//! other servers, [`star`] converts RDF-star, and [`isomorphism`] compares facts without the labels of their blank nodes.
 //!
 //! An error in a file is reported with file, line and column. It ends the stream, and nothing of its batch is sent, unless the caller
 //! asks to skip what is invalid. Blank nodes get new labels, so that `_:b` of two files stays distinct. The same file gives the same facts
@@ -15,10 +15,13 @@ mod binary;
 pub mod convert;
 pub mod format;
 pub mod history;
+pub mod isomorphism;
 pub mod label;
 pub mod prefixes;
 pub mod quads;
 pub mod read;
 pub mod readable;
+mod repair;
 pub mod solutions;
+pub mod star;
 pub mod write;

@@ -3,8 +3,9 @@
 //! A file is one document, or an archive of several (`read/documents.rs`, `archive.rs`). A document is decompressed (`compression.rs`),
 //! recognised (`content.rs`), decoded (`encoding.rs`) and parsed in parts:
 //! lines (`lines.rs`), statements
-//! (`turtle.rs`), descriptions (`xml.rs`) or nodes (`jsonld.rs`). So an invalid part costs only itself, and memory is bounded by the
-//! largest part; `budget.rs` bounds what a part expands to. Then blank nodes get new labels (`labels.rs`).
+//! (`turtle.rs`), elements (`xml.rs`) or nodes (`jsonld.rs`). So an invalid part costs only itself, and memory is bounded by the
+//! largest part; `budget.rs` bounds what a part expands to. Then blank nodes get new labels (`labels.rs`), and quoted triples their
+//! reifiers (`source.rs`).
 
 use super::convert;
 pub use super::format::Format;
@@ -15,12 +16,14 @@ use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::term::{Term, TermError};
 use documents::{Document, Documents, Input, Origin};
 pub use encoding::Encoding;
+pub use jsonld::{Contexts, Neighbours, StoredContexts, check_context};
 pub use labels::FileNumber;
 use labels::Labels;
 use lines::{Lines, SomeLines};
-pub use odd_terms::OddTerms;
+pub use odd_terms::{OddTerms, Repairs};
 pub use progress::{OtherMembers, Progress};
 pub(crate) use source::Source;
+use star::{Links, Quotations};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
@@ -46,6 +49,7 @@ pub(crate) mod plain;
 mod progress;
 mod shape;
 mod source;
+mod star;
 mod statements;
 mod text;
 mod turtle;
@@ -57,7 +61,7 @@ const BUFFER_BYTES: usize = 256 * 1024;
 /// Text that is read at a time.
 const PART_BYTES: usize = 256 * 1024;
 /// The size at which a [`Chunk`] ends, however few facts it has. Several are in memory at a time.
-const CHUNK_BYTES: usize = 8 << 20;
+pub(crate) const CHUNK_BYTES: usize = 8 << 20;
 /// How much of a part above [`Size::FilePartBytes`] is reported.
 const EXCERPT_BYTES: usize = 100;
 
@@ -89,7 +93,7 @@ pub struct ReadError {
 impl ReadError {
     /// An error about a whole file.
     pub fn of_file(path: &Path, message: String) -> ReadError {
-        failure(&name(path), message)
+        failure(&file_name(path), message)
     }
 }
 
@@ -122,8 +126,14 @@ pub struct Options {
     pub label_encoding: LabelEncoding,
     /// What happens to IRIs and language tags that RDF does not allow.
     pub odd_terms: OddTerms,
-    /// Files that stand for JSON-LD contexts, by the URL of the context.
-    pub contexts: BTreeMap<String, PathBuf>,
+    /// Is told of the terms that [`OddTerms::Repair`] has changed.
+    pub repairs: Repairs,
+    /// Turtle and TriG are RDF-star, unless they declare a version. Other formats show that themselves.
+    pub is_rdf_star: bool,
+    /// The facts are to be deleted. So quoted triples bring no `rdf:reifies`, which their other annotations still need.
+    pub is_for_deleting: bool,
+    /// Where the contexts of JSON-LD come from.
+    pub contexts: Contexts,
     /// By URL: a downloaded file, and what its response has said about it. The options above take precedence.
     pub downloads: BTreeMap<PathBuf, (PathBuf, Options)>,
     /// The limits of a fact and of a part of the text.
@@ -140,6 +150,10 @@ pub struct Quads {
     parser: Option<Box<dyn Parser>>,
     /// What the parser found last.
     found: std::vec::IntoIter<Found>,
+    /// The facts that one of those has become, the next one last.
+    placed: Vec<Quad>,
+    quotations: Quotations,
+    links: Links,
     /// Terms that begin with this were relative in the file, if the caller gave no base.
     directory: Option<String>,
     documents: Documents,
@@ -150,6 +164,7 @@ pub struct Quads {
 }
 
 /// A piece of a file that any thread can make into batches.
+#[derive(Clone)]
 pub(crate) enum Chunk {
     /// Lines that are not parsed yet.
     Lines(SomeLines),
@@ -183,18 +198,18 @@ impl Options {
     /// # Errors
     /// If the file doesn't exist, or is no RDF.
     pub fn open(&self, path: &Path, load: Option<u64>) -> Result<Quads, ReadError> {
-        let error = |error: io::Error| failure(&name(path), error.to_string());
+        let error = |error: io::Error| failure(&file_name(path), error.to_string());
         let labels = match load {
             Some(load) => Labels::new(load.into()),
             None => Labels::of_content(self.file_of(path).to_owned(), format!("{:?}", self.graph)),
         };
         if is_stdin(path) {
-            return self.clone().read(Input::Stream(Box::new(io::stdin())), &name(path), Origin::Stream, labels);
+            return self.clone().read(Input::Stream(Box::new(io::stdin())), &file_name(path), Origin::Stream, labels);
         }
         let file = File::open(self.file_of(path)).map_err(error)?;
         let metadata = file.metadata().map_err(error)?;
         if metadata.is_dir() {
-            return Err(failure(&name(path), "is a directory".into()));
+            return Err(failure(&file_name(path), "is a directory".into()));
         }
 
         let input = if metadata.is_file() { Input::File(file) } else { Input::Stream(Box::new(file)) };
@@ -204,11 +219,12 @@ impl Options {
                     expected: said.expected,
                     encoding: self.encoding.or(said.encoding),
                     base: self.base.clone().or(said.base.clone()),
+                    is_rdf_star: self.is_rdf_star || said.is_rdf_star,
                     ..self.clone()
                 };
-                options.read(input, &name(path), Origin::Stream, labels)?
+                options.read(input, &file_name(path), Origin::Stream, labels)?
             }
-            None => self.clone().read(input, &name(path), Origin::File(absolute(path).map_err(error)?), labels)?,
+            None => self.clone().read(input, &file_name(path), Origin::File(absolute(path).map_err(error)?), labels)?,
         };
         quads.size = metadata.is_file().then_some(metadata.len());
         Ok(quads)
@@ -246,6 +262,9 @@ impl Options {
             source,
             parser: Some(parser),
             found: Vec::new().into_iter(),
+            placed: Vec::new(),
+            quotations: Quotations::default(),
+            links: Links::default(),
             directory,
             documents,
             env: None,
@@ -277,7 +296,7 @@ pub fn is_stdin(path: &Path) -> bool {
 }
 
 /// The name of a file in messages.
-fn name(path: &Path) -> String {
+pub fn file_name(path: &Path) -> String {
     if is_stdin(path) { "stdin".into() } else { path.display().to_string() }
 }
 
@@ -302,23 +321,45 @@ trait Parser: Send {
 type Found = Result<Quad, Invalid>;
 
 /// A text is not valid.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Invalid {
     place: Option<Place>,
     message: String,
-    /// See [`ReadError::skipped`].
-    skipped: Option<String>,
+    fate: Fate,
+}
+
+/// What becomes of an invalid text.
+#[derive(Clone, Debug)]
+enum Fate {
+    /// The rest of the text can't be read.
+    Fatal,
+    /// Reading can go on after this part, which may be empty.
+    Skippable(String),
+    /// The facts are read, with the change that the message names.
+    Repaired,
 }
 
 impl Invalid {
-    /// The rest of the text can't be read.
     fn fatal(place: Option<Place>, message: String) -> Invalid {
-        Invalid { place, message, skipped: None }
+        Invalid { place, message, fate: Fate::Fatal }
     }
 
-    /// Reading can go on after this part of the text.
     fn part(place: Place, message: String, text: &[u8]) -> Invalid {
-        Invalid { place: Some(place), message, skipped: Some(String::from_utf8_lossy(text).trim().to_owned()) }
+        Invalid { place: Some(place), message, fate: Fate::Skippable(String::from_utf8_lossy(text).trim().to_owned()) }
+    }
+
+    /// For a part whose text is of no use to the user.
+    fn skippable(place: Option<Place>, message: String) -> Invalid {
+        Invalid { place, message, fate: Fate::Skippable(String::new()) }
+    }
+
+    fn repaired(place: Option<Place>, message: String) -> Invalid {
+        Invalid { place, message, fate: Fate::Repaired }
+    }
+
+    /// The memory of its strings.
+    fn bytes(&self) -> usize {
+        self.message.len() + if let Fate::Skippable(text) = &self.fate { text.len() } else { 0 }
     }
 }
 
@@ -326,6 +367,17 @@ impl Invalid {
 fn check(quad: oxrdf::Quad, sizes: &Sizes) -> Result<Quad, String> {
     let quad = convert::from_quad(quad).map_err(|error| error.to_string())?;
     quad.fact.iter().chain(&quad.graph).try_for_each(check_term).map_err(|error| error.to_string())?;
+    check_size(quad, sizes)
+}
+
+/// As [`check`], for a fact of a lenient parser. `repairs` gets a message for each term that is changed.
+fn admit(quad: oxrdf::Quad, odd_terms: OddTerms, sizes: &Sizes, repairs: &mut Vec<String>) -> Result<Quad, String> {
+    let mut quad = convert::from_quad(quad).map_err(|error| error.to_string())?;
+    quad.fact.iter_mut().chain(&mut quad.graph).try_for_each(|term| odd_terms.admit(term, repairs))?;
+    check_size(quad, sizes)
+}
+
+fn check_size(quad: Quad, sizes: &Sizes) -> Result<Quad, String> {
     match Builder::bytes_of(&quad.fact, quad.graph.as_ref()) {
         bytes if sizes.is_exceeded(Size::FileFactBytes, bytes) => Err(fact_too_large(&quad, bytes, sizes)),
         _ => Ok(quad),
@@ -424,7 +476,10 @@ impl Quads {
 
     /// The next piece of the file, with up to so many facts, and the document in which it ends; none at the end of the file.
     pub(crate) fn chunk(&mut self, facts_max: usize) -> Option<(Chunk, Arc<Source>)> {
-        while let Some(lines) = self.parser.as_mut()?.as_lines().filter(|_| self.found.len() == 0) {
+        let is_drained = |quads: &Quads| quads.found.len() == 0 && quads.placed.is_empty();
+        while is_drained(self)
+            && let Some(lines) = self.parser.as_mut()?.as_lines()
+        {
             if let Some(lines) = lines.cut(facts_max) {
                 return Some((Chunk::Lines(lines), self.source.clone()));
             }
@@ -437,17 +492,32 @@ impl Quads {
             && bytes < CHUNK_BYTES
             && let Some(next) = self.next()
         {
-            bytes += match &next {
-                Ok(quad) => Builder::bytes_of(&quad.fact, quad.graph.as_ref()),
-                Err(error) => error.skipped.as_ref().map_or(0, String::len),
-            };
+            bytes += bytes_of(&next);
             found.push(next);
         }
         (!found.is_empty()).then(|| (Chunk::Parsed(found), self.source.clone()))
     }
 
-    fn finish(&mut self, quad: Quad) -> Result<Quad, ReadError> {
-        let quad = self.source.place(quad)?;
+    /// Lets the parser find more, or begins the next document. Returns false at the end of the file.
+    fn find_more(&mut self) -> Result<bool, ReadError> {
+        let Some(parser) = &mut self.parser else { return Ok(false) };
+        self.quotations.end_part();
+        match parser.next().map_err(|invalid| self.source.error(invalid))? {
+            Some(found) => self.found = found.into_iter(),
+            None => self.advance()?,
+        }
+        Ok(true)
+    }
+
+    /// Makes what a parser has found into facts of the database.
+    fn place(&mut self, found: Found) -> Result<(), ReadError> {
+        let mut quad = match found {
+            Ok(quad) => quad,
+            Err(invalid) => return self.source.report(invalid),
+        };
+        if self.source.is_rdf_star {
+            self.quotations.convert(&mut quad.fact).map_err(|message| self.refuse(message))?;
+        }
         if let Some(directory) = &self.directory {
             let is_relative = |term: &Term| matches!(term, Term::Iri(iri) if iri.starts_with(directory));
             if quad.fact.iter().chain(&quad.graph).any(is_relative) {
@@ -455,7 +525,24 @@ impl Quads {
                 self.directory = None;
             }
         }
-        Ok(quad)
+
+        let Quads { source, placed, links, .. } = self;
+        let (quad, own_links) = source.place(quad)?;
+        let is_wanted =
+            |quad: &Quad| !(source.is_for_deleting && source.is_rdf_star && crate::star::is_link(&quad.fact));
+        placed.extend([quad].into_iter().chain(own_links).filter(|quad| is_wanted(quad) && !links.repeats(quad)));
+        Ok(())
+    }
+
+    fn next_quad(&mut self) -> Result<Option<Quad>, ReadError> {
+        while self.placed.is_empty() {
+            match self.found.next() {
+                Some(found) => self.place(found)?,
+                None if self.find_more()? => {}
+                None => break,
+            }
+        }
+        Ok(self.placed.pop())
     }
 }
 
@@ -463,27 +550,28 @@ impl Iterator for Quads {
     type Item = Result<Quad, ReadError>;
 
     fn next(&mut self) -> Option<Result<Quad, ReadError>> {
-        loop {
-            let result = match self.found.next() {
-                Some(Ok(quad)) => self.finish(quad),
-                Some(Err(invalid)) => Err(self.source.error(invalid)),
-                None => match self.parser.as_mut()?.next() {
-                    Ok(Some(found)) => {
-                        self.found = found.into_iter();
-                        continue;
-                    }
-                    Ok(None) => match self.advance() {
-                        Ok(()) => continue,
-                        Err(error) => Err(error),
-                    },
-                    Err(invalid) => Err(self.source.error(invalid)),
-                },
-            };
-            if matches!(&result, Err(error) if error.skipped.is_none()) {
-                (self.parser, self.found) = (None, Vec::new().into_iter());
-            }
-            return Some(result);
+        let next = self.next_quad();
+        if matches!(&next, Err(error) if error.skipped.is_none()) {
+            (self.parser, self.found) = (None, Vec::new().into_iter());
         }
+        next.transpose()
+    }
+}
+
+impl Chunk {
+    /// The most facts that it may have, without the links of quoted triples in lines, and its size in bytes.
+    pub(crate) fn size(&self) -> (usize, usize) {
+        match self {
+            Chunk::Lines(lines) => lines.size(),
+            Chunk::Parsed(found) => (found.len(), found.iter().map(bytes_of).sum()),
+        }
+    }
+}
+
+fn bytes_of(found: &Result<Quad, ReadError>) -> usize {
+    match found {
+        Ok(quad) => Builder::bytes_of(&quad.fact, quad.graph.as_ref()),
+        Err(error) => error.skipped.as_ref().map_or(0, String::len),
     }
 }
 

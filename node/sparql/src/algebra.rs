@@ -510,3 +510,29 @@ impl Expression {
         Expression::Not(Box::new(self))
     }
 }
+
+/// What the name of a node ends with that the parser has made for a quoted triple. No name in a text has this character.
+pub(crate) const QUOTED: &str = "*";
+
+impl TermPattern {
+    /// Whether this stands for the reifier of a quoted triple, in a template of SPARQL-star. The triple with `rdf:reifies` precedes all
+    /// others that have the term.
+    pub fn is_quoted(&self) -> bool {
+        match self {
+            TermPattern::Blank(node) => node.as_str().ends_with(QUOTED),
+            TermPattern::Variable(variable) => variable.as_str().ends_with(QUOTED),
+            _ => false,
+        }
+    }
+}
+
+impl TriplePattern {
+    /// The quoted triple, if this triple links a [reifier](TermPattern::is_quoted) to one.
+    pub fn quoted(&self) -> Option<&TriplePattern> {
+        let is_link = matches!(&self.predicate, Name::Iri(iri) if *iri == oxrdf::vocab::rdf::REIFIES);
+        match &self.object {
+            TermPattern::Triple(triple) if is_link && self.subject.is_quoted() => Some(triple),
+            _ => None,
+        }
+    }
+}

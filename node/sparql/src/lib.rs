@@ -36,7 +36,7 @@ mod walk;
 pub mod words;
 
 pub use error::Error;
-pub use parser::{DEPTH_MAX, Options, parse_query, parse_update};
+pub use parser::{DEPTH_MAX, Options, STAR_VERSION, parse_query, parse_update};
 pub use prefixes::{PrefixUse, prefix_use};
 pub use tokens::calls_out;
 pub use walk::Child;

@@ -5,12 +5,17 @@ use super::inference::authors_of_axioms;
 use super::iri::{GraphUse, IriOption, iri_of};
 use super::report::Report;
 use super::{Output, runtime, size};
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_client::{Client, Inference, Isolation, Settings, Statement};
-use beam_wire::Position;
+use beam_rdf::convert::check_iri;
+use beam_rdf::read::check_context;
 use beam_wire::own::own_statement;
+use beam_wire::{Position, Version};
 use serde_json::{Map, Value, json};
 use std::fmt;
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
 
 const UNION_DEFAULT_GRAPH: &str = "union-default-graph";
 const INFERENCE: &str = "inference";
@@ -22,6 +27,10 @@ const ALL_GRAPHS: &str = "all";
 const ISOLATION: &str = "isolation";
 const QUOTA: &str = "quota";
 const PREFIX: &str = "prefix.";
+const CONTEXT: &str = "context.";
+
+/// Each load of JSON-LD reads all stored contexts.
+const CONTEXTS_BYTES_MAX: usize = 8 << 20;
 
 const KEYS: &str = "\
 Keys:
@@ -32,7 +41,8 @@ Keys:
   spatial-relations     true: patterns with geo:sfWithin and the like compare geometries; false by default
   isolation             serializable, snapshot or read-committed: the level of open transactions that name none
   quota                 the size from which inserts are refused, such as 20GiB; none by default
-  prefix.NAME           the namespace of NAME: on the command line, on the web page and in exports";
+  prefix.NAME           the namespace of NAME: on the command line, on the web page and in exports
+  context.URL           a file with the JSON-LD context at URL, which loads and uploads then find";
 
 #[derive(clap::Args)]
 #[command(after_help = KEYS)]
@@ -67,7 +77,7 @@ enum Command {
         #[command(flatten)]
         connection: DatabaseConnection,
     },
-    /// Return a setting to its default, or remove a prefix
+    /// Return a setting to its default, or remove a prefix or a context
     #[command(after_help = KEYS)]
     Unset {
         /// The setting
@@ -99,6 +109,7 @@ enum Key {
     Isolation,
     Quota,
     Prefix(String),
+    Context(String),
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -120,6 +131,10 @@ impl Show {
     async fn print(&self, only: Option<Key>) -> Result<()> {
         let print = async |client: &Client| {
             let mut settings = values(client.settings(Position::Latest).await?);
+            for (url, text) in client.contexts(Position::Latest).await? {
+                let value = if only.is_some() { text } else { format!("({} bytes)", text.len()) };
+                settings.push((Key::Context(url), json!(value)));
+            }
             settings.retain(|(key, _)| only.as_ref().is_none_or(|only| only == key));
             if let Some(key) = only.as_ref().filter(|_| settings.is_empty()) {
                 bail!("{key} is not set: `beam config list{}` shows what is", option_in_hints());
@@ -180,6 +195,7 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
             let level = Inference::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
             client.set_inference(level.with_context(|| format!("{key} is none, rdfs or owl, not {value:?}"))?).await?
         }
+        Key::Context(url) => set_context(client, url, Path::new(value)).await?,
         Key::Prefix(name) => {
             let in_brackets = value.strip_prefix('<').and_then(|rest| rest.strip_suffix('>'));
             client.set_prefix(name, in_brackets.unwrap_or(value)).await?
@@ -195,6 +211,22 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
         }
     }
     Ok(())
+}
+
+async fn set_context(client: &Client, url: &str, file: &Path) -> Result<Version> {
+    let mut bytes = Vec::new();
+    let read = File::open(file).and_then(|file| file.take(CONTEXTS_BYTES_MAX as u64 + 1).read_to_end(&mut bytes));
+    read.with_context(|| format!("cannot read the context in {}", file.display()))?;
+
+    let others = client.contexts(Position::Latest).await?;
+    let others_bytes: usize = others.iter().filter(|(own, _)| *own != url).map(|(_, text)| text.len()).sum();
+    let limit = CONTEXTS_BYTES_MAX >> 20;
+    ensure!(
+        others_bytes + bytes.len() <= CONTEXTS_BYTES_MAX,
+        "the contexts of a database may have {limit} MiB together: unset one, or load with `--context URL=FILE`"
+    );
+    let text = check_context(bytes).map_err(|why| anyhow!("{}: {why}", file.display()))?;
+    Ok(client.set_context(url, &text).await?)
 }
 
 async fn graphs_in(client: &Client, value: &str) -> Result<Vec<String>> {
@@ -213,16 +245,19 @@ async fn graphs_in(client: &Client, value: &str) -> Result<Vec<String>> {
 }
 
 async fn unset(client: &Client, key: &Key, report: Report) -> Result<()> {
-    let name = match key {
+    let was_set = match key {
         Key::OntologyGraphs => return set(client, key, ALL_GRAPHS, report).await,
         Key::UnionDefaultGraph | Key::AllowWarnings | Key::SpatialRelations => {
             return set(client, key, "false", report).await;
         }
         Key::Inference | Key::Quota => return set(client, key, "none", report).await,
         Key::Isolation => return set(client, key, Isolation::default().name(), report).await,
-        Key::Prefix(name) => name,
+        Key::Prefix(name) => client.remove_prefix(name).await?,
+        Key::Context(url) => {
+            let was_set = client.contexts(Position::Latest).await?.contains_key(url);
+            client.remove_context(url).await.map(|_| was_set)?
+        }
     };
-    let was_set = client.remove_prefix(name).await?;
     report.document(json!({ "key": key.to_string(), "value": null, "was_set": was_set }));
     match was_set {
         true => eprintln!("removed {key}"),
@@ -232,6 +267,11 @@ async fn unset(client: &Client, key: &Key, report: Report) -> Result<()> {
 }
 
 fn key(text: &str) -> Result<Key, String> {
+    if let Some(url) = text.strip_prefix(CONTEXT) {
+        let example = "context.https://example.org/context.jsonld";
+        let checked = check_iri(url).map_err(|_| format!("{url:?} is not an absolute URL: write it as in {example}"));
+        return checked.map(|_| Key::Context(url.to_owned()));
+    }
     match text.strip_prefix(PREFIX) {
         Some(name) => Ok(Key::Prefix(name.strip_suffix(':').unwrap_or(name).to_owned())),
         None if text == UNION_DEFAULT_GRAPH => Ok(Key::UnionDefaultGraph),
@@ -243,7 +283,7 @@ fn key(text: &str) -> Result<Key, String> {
         None if text == QUOTA => Ok(Key::Quota),
         None => Err(format!(
             "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS}, {SPATIAL_RELATIONS}, \
-             {ISOLATION}, {QUOTA} and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
+             {ISOLATION}, {QUOTA}, {CONTEXT}URL and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
         )),
     }
 }
@@ -259,6 +299,7 @@ impl fmt::Display for Key {
             Key::Isolation => f.write_str(ISOLATION),
             Key::Quota => f.write_str(QUOTA),
             Key::Prefix(name) => write!(f, "{PREFIX}{name}"),
+            Key::Context(url) => write!(f, "{CONTEXT}{url}"),
         }
     }
 }

@@ -33,7 +33,7 @@ mod index;
 mod inference;
 mod iri;
 mod json;
-mod load;
+pub mod load;
 mod local;
 mod log;
 mod logging;

@@ -15,7 +15,7 @@ use super::load::url_of;
 use super::plural::count;
 use super::report::Report;
 use super::{Exit, remote, runtime};
-use crate::load::skipped::Skipped;
+use crate::load::list::{List, REPAIRED, SKIPPED};
 use anyhow::{Context, Result};
 use beam_client::Client;
 use beam_client::Version;
@@ -159,8 +159,8 @@ fn at_end(args: &Args) -> AtEnd {
 }
 
 async fn apply(args: &Args, input: Input, target: Target<'_>) -> Result<()> {
-    let skipped = args.skip_invalid.then(|| Skipped::new(args.skipped.clone(), Path::new("")));
-    let checks = invalid::checks(skipped, args.odd_terms.get());
+    let skipped = args.skip_invalid.then(|| List::new(args.skipped.clone(), Path::new(SKIPPED)));
+    let checks = invalid::checks(skipped, args.odd_terms.get(), List::new(args.odd_terms.list(), Path::new(REPAIRED)));
     let (applied, otherwise) = match input {
         Input::File(reader) => (apply_one(*reader, checks, &target, args.report).await?, "the patch has no changes"),
         Input::Download(server) => {
@@ -189,7 +189,9 @@ pub async fn apply_saved(path: &Path, client: &Client, report: Report) -> Result
     let name = path.display().to_string();
     let reader = PatchReader::new(File::open(path).with_context(|| format!("cannot read {name}"))?, &name)?;
     let target = Target::Nodes(client, Duration::ZERO);
-    apply_one(reader, invalid::checks(None, OddTerms::Keep), &target, report).await.map(drop)
+    apply_one(reader, invalid::checks(None, OddTerms::Keep, List::new(None, Path::new(REPAIRED))), &target, report)
+        .await
+        .map(drop)
 }
 
 /// Commits all blocks of a patch as one transaction.

@@ -9,23 +9,22 @@ mod state;
 use super::connect::Connection;
 use super::from_backup::FromBackupArgs;
 use super::http::GatewayArgs;
-use super::load::{check_files, end_load, load_files};
+use super::load::{ReadArgs, find_files, load_files};
 use super::local::{restart, start_gateway, stop, suggest_commands};
 use super::logging::note;
 use super::plural::count;
 use super::signals::StopSignals;
 use super::threads::Process;
-use super::{causes, service, with_port_hint};
-use crate::load::files::{Files, find};
+use super::{service, with_port_hint};
+use crate::load::files::Files;
 use crate::local::{DATA, Local, node_directory};
 use crate::node::GatewayPlace;
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use beam_client::Client;
 use beam_control::health::Restoring;
 use beam_control::telemetry::audit::AuditFile;
 use beam_gateway::gateway::{GatewayError, GatewayOptions, Upstream};
 use beam_gateway::server::Server;
-use beam_rdf::read::Options;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::env::dns::Resolver;
@@ -77,6 +76,8 @@ pub struct Args {
     timeout: f64,
     #[command(flatten)]
     gateway: GatewayArgs,
+    #[command(flatten, next_help_heading = "Reading the files")]
+    read: ReadArgs,
     #[command(flatten, next_help_heading = "From a backup")]
     backup: FromBackupArgs,
 }
@@ -94,7 +95,7 @@ pub fn run(args: Args) -> Result<()> {
         // A typing error leaves no new database behind.
         let mut cluster_name = None;
         if !args.topology.exists() {
-            check_files(&args.files).map_err(with_load_hint)?;
+            find_files(&args.files, &args.read)?;
             args.check_port()?;
             cluster_name = args.backup.cluster(&env).await?;
         }
@@ -142,8 +143,7 @@ impl Args {
     fn files_to_consider(&self, state: &State) -> Result<Vec<PathBuf>> {
         let is_gone = |path: &&PathBuf| !path.exists() && state.has_loaded(path);
         let paths: Vec<PathBuf> = self.files.iter().filter(|path| !is_gone(path)).cloned().collect();
-        check_files(&paths).map_err(with_load_hint)?;
-        let Files { found, mut others } = find(&paths, &Options::default())?;
+        let Files { found, mut others } = find_files(&paths, &self.read)?;
         others.retain(|path| !path.ends_with("topology.toml") && path.iter().all(|part| part != DATA));
         if let Some(first) = others.first() {
             let others = count(others.len() as u64, "file");
@@ -158,17 +158,6 @@ pub fn has_served(data: &Path, topology: &Topology) -> bool {
     topology.single_node().is_some_and(|node| State::exists(&node_directory(data, &node.name)))
 }
 
-/// Errors of files name options that only `beam load` has.
-fn with_load_hint(error: anyhow::Error) -> anyhow::Error {
-    let text = causes(&error);
-    match text.contains(" --") {
-        true => {
-            anyhow!("{text}\nFor that option, start `beam serve` without the file, and load it with `beam load`.")
-        }
-        false => error,
-    }
-}
-
 /// Returns only if the node has failed.
 async fn keep_running(cluster: &mut Local, needs_restart: &Arc<Watched<Option<String>>>) -> Result<Infallible> {
     loop {
@@ -180,7 +169,7 @@ async fn keep_running(cluster: &mut Local, needs_restart: &Arc<Watched<Option<St
 
 /// What remains to be done once the node runs.
 struct Start<'a> {
-    arguments: &'a [PathBuf],
+    args: &'a Args,
     folder: &'a Folder,
     connection: Connection,
     client: Client,
@@ -196,7 +185,7 @@ impl<'a> Start<'a> {
         let connection = Connection::of_admin(&args.topology, cluster.certs(), datacenter.clone(), args.timeout);
         options.limits.timeout = connection.limit();
         Ok(Start {
-            arguments: &args.files,
+            args,
             folder,
             connection,
             client: connect().await?,
@@ -238,13 +227,12 @@ impl<'a> Start<'a> {
         }
         let known = state.clone();
         let unloaded = client.env().blocking(move || known.unloaded(files)).await?;
-        let load = beam_client::NamedLoad::new();
-        for (file, source) in unloaded {
-            load_files(client, &self.connection, &[file], &load).await.map_err(with_load_hint)?;
-            state.add(source)?;
+        let (files, sources): (Vec<_>, Vec<_>) = unloaded.into_iter().unzip();
+        if !files.is_empty() {
+            load_files(client, &self.connection, &self.args.read, &self.args.files, files).await?;
+            state.add(sources)?;
         }
-        end_load(client, &load).await;
-        state.add_directories(self.arguments)?;
+        state.add_directories(&self.args.files)?;
         self.until_answering().await;
         Ok(())
     }

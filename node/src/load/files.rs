@@ -45,7 +45,7 @@ fn has_facts(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let (name, _) = Compression::of_name(&name);
     let may_have_facts = (name.ends_with(".zip") || name.ends_with(".json")) && path.is_file();
-    Format::of_path(path).is_some() || (may_have_facts && may_be_rdf(path))
+    Format::of_input(path).is_some() || (may_have_facts && may_be_rdf(path))
 }
 
 fn failed(path: &Path, error: &io::Error) -> ReadError {
@@ -64,11 +64,12 @@ impl Files {
             return Ok(());
         }
         let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(failed)?;
-        let mut names: Vec<_> = entries.iter().map(fs::DirEntry::file_name).collect();
+        let is_file = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| kind.is_file());
+        let mut names: Vec<_> = entries.iter().map(|entry| (entry.file_name(), is_file(entry))).collect();
         names.sort_unstable();
-        for name in names.iter().filter(|name| !name.as_encoded_bytes().starts_with(b".")) {
+        for (name, is_file) in names.iter().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b".")) {
             let path = directory.join(name);
-            if path.is_dir() {
+            if !is_file && path.is_dir() {
                 self.search(&path, visited)?;
             } else if has_facts(&path) {
                 self.found.push(path);

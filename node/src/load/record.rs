@@ -22,7 +22,7 @@ use std::time::UNIX_EPOCH;
 pub struct Record {
     /// The number of files that are loaded completely.
     pub files: usize,
-    /// What [`files_hash`] returned for them.
+    /// Their [`FilesHash`].
     pub files_hash: String,
     /// The number of facts of the next file that are loaded.
     pub facts: u64,
@@ -46,10 +46,10 @@ impl Record {
         self.ask = ask(mark).or(self.ask.take());
     }
 
-    /// Notes that the first files are loaded completely.
-    pub fn complete(&mut self, files: &[PathBuf]) -> io::Result<()> {
+    /// Notes that the first files are loaded completely. `known` has some of them from the call before, and gets the others.
+    pub fn complete(&mut self, files: &[PathBuf], known: &mut FilesHash) -> io::Result<()> {
         let (version, ask) = (self.version, self.ask.take());
-        let (files, files_hash) = (files.len(), files_hash(files)?);
+        let (files, files_hash) = (files.len(), known.extend_to(files)?);
         *self = Record { files, files_hash, version, ask, load: self.load, ..Record::default() };
         Ok(())
     }
@@ -57,7 +57,9 @@ impl Record {
     /// Whether the files that were loaded completely are still the first of these, and unchanged.
     pub fn begins(&self, files: &[PathBuf]) -> bool {
         let first = files.get(..self.files);
-        first.is_some_and(|first| files_hash(first).is_ok_and(|hash| hash == self.files_hash || first.is_empty()))
+        first.is_some_and(|first| {
+            FilesHash::default().extend_to(first).is_ok_and(|hash| hash == self.files_hash || first.is_empty())
+        })
     }
 
     /// Whether the database still has what was loaded. It has not after a recovery that lost it, or if this is another database.
@@ -88,16 +90,25 @@ fn ask(mark: &Mark) -> Option<String> {
     Some(format!("ASK {{ {pattern} }}")).filter(|query| query.len() < 4096)
 }
 
-/// A hash of the files' names, sizes and times of change.
-fn files_hash(files: &[PathBuf]) -> io::Result<String> {
-    let mut hasher = blake3::Hasher::new();
-    for file in files {
-        let metadata = fs::metadata(file)?;
-        let changed = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
-        hasher.update(file.as_os_str().as_encoded_bytes()).update(&[0]);
-        hasher.update(&metadata.len().to_le_bytes()).update(&changed.as_nanos().to_le_bytes());
+/// A hash of the names, sizes and times of change of the first files of a load.
+#[derive(Default)]
+pub struct FilesHash {
+    hasher: blake3::Hasher,
+    count: usize,
+}
+
+impl FilesHash {
+    /// The hash of these files, which begin with those that it has so far.
+    fn extend_to(&mut self, files: &[PathBuf]) -> io::Result<String> {
+        for file in files.iter().skip(self.count) {
+            let metadata = fs::metadata(file)?;
+            let changed = metadata.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+            self.hasher.update(file.as_os_str().as_encoded_bytes()).update(&[0]);
+            self.hasher.update(&metadata.len().to_le_bytes()).update(&changed.as_nanos().to_le_bytes());
+            self.count += 1;
+        }
+        Ok(self.hasher.finalize().to_hex().to_string())
     }
-    Ok(hasher.finalize().to_hex().to_string())
 }
 
 /// Where the record of a command is.
@@ -163,7 +174,7 @@ mod tests {
     fn mark(facts: u64, object: Term, graph: Option<Term>) -> Mark {
         let iri = |text: &str| Term::Iri(text.into());
         let sample = Quad { fact: [Term::Blank("0f-1".into()), iri("x:p"), object], graph };
-        Mark { facts, hash: format!("hash of {facts}"), sample }
+        Mark { file: 0, facts, hash: format!("hash of {facts}"), sample }
     }
 
     #[test]
@@ -200,7 +211,8 @@ mod tests {
         let mut record = Record::default();
         assert!(record.begins(&files));
         record.reach(&mark(7, Term::string("x"), None), None);
-        record.complete(&files[..2]).unwrap();
+        let mut known = FilesHash::default();
+        (1..=2).for_each(|count| record.complete(&files[..count], &mut known).unwrap());
         assert_eq!((record.files, record.facts), (2, 0));
         assert!(record.ask.is_some() && record.begins(&files) && record.begins(&files[..2]));
         assert!(!record.begins(&files[..1]) && !record.begins(&files[1..]));

@@ -10,6 +10,7 @@ mod history;
 mod iris;
 mod mistakes;
 mod parquet;
+mod published;
 mod queries;
 mod remote;
 mod renewal;

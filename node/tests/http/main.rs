@@ -23,6 +23,7 @@ mod protocol;
 mod providers;
 mod proxies;
 mod public;
+mod published;
 mod rdf4j;
 mod routes;
 mod settings;

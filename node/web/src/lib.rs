@@ -234,7 +234,7 @@ impl Response {
 
     /// How to read it as RDF. Many servers give files a general type, and then the name in the last or the `asked` URL decides.
     pub fn options(&self, asked: &str) -> Options {
-        let by_name = |url: &Url| Format::of_path(Path::new(url.path()));
+        let by_name = |url: &Url| Format::of_input(Path::new(url.path()));
         let named = by_name(self.0.url()).or_else(|| by_name(&Url::parse(asked).ok()?));
         let format = match &*self.media_type() {
             "text/turtle" | "application/x-turtle" | "text/n3" => Some(Format::Turtle),
@@ -245,14 +245,17 @@ impl Response {
             "application/ld+json" => Some(Format::JsonLd),
             "application/xml" | "text/xml" => named.or(Some(Format::RdfXml)),
             "text/plain" => named.or(Some(Format::Turtle)),
-            _ => named,
+            other => Format::of_star_name(other).or(named),
         };
+        let paths = [self.0.url().path(), asked.split(['?', '#']).next().unwrap_or_default()];
+        let star = paths.into_iter().find_map(|path| Format::of_star_path(Path::new(path)));
         let charset = self
             .content_type()
             .and_then(|own| Some(own.get_param(mime::CHARSET).filter(|name| *name != mime::UTF_8)?.to_string()));
         let encoding = charset.and_then(|name| Encoding::from_name(&name));
         Options {
             expected: format,
+            is_rdf_star: star.or(Format::of_star_name(&self.media_type())).is_some(),
             encoding,
             base: Some(base_of(self.0.url(), url::Position::AfterQuery)),
             ..Options::default()

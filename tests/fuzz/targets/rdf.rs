@@ -1,10 +1,11 @@
-//! The body of an upload, in any format. The first byte chooses the format. Unless it is a digit, marked pieces are repeated.
+//! The body of an upload, in any format. The first byte chooses the format, and the length whether terms are repaired and
+//! Turtle is RDF-star. Unless that byte is a digit, marked pieces are repeated.
 
 #![no_main]
 
 use beam_engine::STACK_BYTES;
 use beam_fuzz::Limits;
-use beam_rdf::read::{Allowance, Format, Options};
+use beam_rdf::read::{Allowance, Format, OddTerms, Options};
 use std::io::Cursor;
 use std::time::Duration;
 
@@ -26,22 +27,12 @@ const REPETITIONS: usize = 300;
 /// A load with `--skip-invalid` goes on after errors. More of them find nothing new.
 const ERRORS_MAX: usize = 10;
 
-libfuzzer_sys::fuzz_target!(init: ignore_panics_of_json_ld(), |bytes: &[u8]| {
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
     if let Some((choice, text)) = bytes.split_first() {
         let text = if choice.is_ascii_digit() { text.to_vec() } else { repeated(text) };
         LIMITS.check(|| read(text, FORMATS[usize::from(*choice) % FORMATS.len()]));
     }
 });
-
-/// The reader turns the panics of that library into errors. libFuzzer's hook would abort before it can.
-fn ignore_panics_of_json_ld() {
-    let abort = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |panic| {
-        if !panic.location().is_some_and(|location| location.file().contains("/oxjsonld-")) {
-            abort(panic);
-        }
-    }));
-}
 
 /// Mutations alone hardly make long names, long lists or deep nesting.
 fn repeated(text: &[u8]) -> Vec<u8> {
@@ -51,7 +42,9 @@ fn repeated(text: &[u8]) -> Vec<u8> {
 
 /// All facts that are read are valid.
 fn read(text: Vec<u8>, format: Format) {
-    let options = Options { base: Some("http://example.org/a/b".into()), ..Options::default() };
+    let odd_terms = if text.len().is_multiple_of(2) { OddTerms::Refuse } else { OddTerms::Repair };
+    let (base, is_rdf_star) = (Some("http://example.org/a/b".into()), text.len().is_multiple_of(3));
+    let options = Options { base, odd_terms, is_rdf_star, ..Options::default() };
     let allowance = Allowance::new(BODY_BYTES, PARSER_MEMORY_BYTES);
     let Ok(quads) = options.read_body(Cursor::new(text), "body", format, 1, allowance) else { return };
     let mut errors = 0;

@@ -62,6 +62,10 @@ pub const UNION_DEFAULT_GRAPH: &str = "urn:beam:union-default-graph";
 /// The predicate of a prefix is this, followed by its name.
 pub const PREFIX: &str = "urn:beam:prefix:";
 
+/// The predicate that gives the URL of a JSON-LD context its text. Such facts are no part of the settings that each command reads.
+#[doc(hidden)]
+pub const CONTEXT: &str = "urn:beam:context";
+
 /// Loads add no prefixes to a database that has this many. Settings are read by each command, so they must stay small.
 pub const PREFIXES_MAX: usize = 1000;
 

@@ -33,6 +33,7 @@ from ._errors import (
 )
 from ._patch import Change, Fact
 from ._program import program
+from ._reading import Findings
 from ._result import Result, Row
 from ._serve import Server, serve
 from ._terms import IRI, XSD, BlankNode, Literal, Term, TripleTerm
@@ -50,6 +51,7 @@ __all__ = [
     "ConflictError",
     "Fact",
     "Feed",
+    "Findings",
     "IncompleteResultError",
     "LimitError",
     "Literal",

@@ -7,7 +7,7 @@ import numbers
 import re
 import uuid
 from collections.abc import Callable, Generator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _notice, _result, _statement, _terms, _upload, _version
@@ -20,6 +20,7 @@ from ._errors import (
 )
 from ._failover import Gateways, Kind, Request, rounds
 from ._gateway import Response
+from ._reading import BlankNodes, Contexts, Findings, OddTerms, Reading
 from ._result import Result, Row
 from ._statement import At, Bindings, Options, Parameters
 from ._transaction import Isolation, Service, Transaction
@@ -54,6 +55,7 @@ class Loaded:
     version: Version
     facts: int
     ignored_keys: tuple[str, ...]
+    findings: Findings = field(default=Findings(), compare=False)
 
 
 class Client:
@@ -145,36 +147,47 @@ class Client:
 
     def load(
         self,
-        file: _upload.Source | None = None,
+        file: _upload.Source | _upload.Paths | None = None,
         graph: str | None = None,
         *,
         data: str | bytes | None = None,
         format: str | None = None,
         replace: bool = False,
         key: str | int | uuid.UUID | None = None,
+        base: str | None = None,
+        encoding: str | None = None,
+        contexts: Contexts | None = None,
+        rdf_star: bool = False,
+        skip_invalid: bool = False,
+        odd_terms: OddTerms = "refuse",
+        blank_nodes: BlankNodes | None = None,
     ) -> Loaded:
         """Adds RDF as one transaction, and applies it once however often it has to be sent.
 
-        `file` is a path or an open file, and `data` is the RDF itself. Either may be compressed or a zip archive. Without `format`, the
-        content decides. Facts go into `graph`, or else into the graphs that they name. `replace` first empties `graph`, or the default
-        graph if there is none. `key` and the errors are those of `update`.
+        `file` is a path, an open file, a directory or a list of paths, and `data` is the RDF itself. Either may be compressed or a zip
+        archive. Without `format`, the content decides. Facts go into `graph`, or else into the graphs that they name. `replace` first
+        empties `graph`, or the default graph if there is none. `key` and the errors are those of `update`.
+
+        The other arguments are the options of `beam load`. `contexts` maps the URLs of JSON-LD contexts to files.
         """
+        reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes)
         if graph is not None:
             target = ("graph", _terms.checked_iri(graph))
         else:
             target = ("default" if replace else "dataset", "")
-        with _upload.opened(file, data, format) as (body, name):
+        with _upload.opened(file, data, format, contexts) as upload:
+            names = [("file", upload.name)] if upload.name else []
             request = Request(
                 Kind.WRITE,
                 "PUT" if replace else "POST",
                 f"{self._root}/store",
-                parameters=[target, ("file", name)] if name else [target],
+                parameters=[target, *names, *upload.parameters("context"), *reading.parameters()],
                 headers=_WITH_COUNTS,
-                body=body,
+                body=upload.body,
                 key=_key(key),
             )
             version, report = self._gateways.call(request, _read_report)
-        return Loaded(version, report.get("facts", 0), tuple(report.get("ignored_keys", ())))
+        return Loaded(version, report.get("facts", 0), tuple(report.get("ignored_keys", ())), Findings.of(report))
 
     def transaction(self, *, isolation: Isolation | None = None) -> Transaction:
         """Begins a transaction. A `with` block commits it at its end, and rolls it back on an exception.

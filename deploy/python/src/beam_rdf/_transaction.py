@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import enum
+import json
 import os
 import threading
 from collections.abc import Iterator
@@ -21,6 +22,7 @@ from ._errors import (
 )
 from ._failover import Gateways, Kind, Request, settles_outcome
 from ._gateway import Body, Response
+from ._reading import BlankNodes, Contexts, Findings, OddTerms, Reading
 from ._result import Result
 from ._statement import Bindings, Options, Parameters
 from ._version import Version
@@ -123,20 +125,30 @@ class Transaction:
 
     def load(
         self,
-        file: _upload.Source | None = None,
+        file: _upload.Source | _upload.Paths | None = None,
         graph: str | None = None,
         *,
         data: str | bytes | None = None,
         format: str | None = None,
-    ) -> None:
+        base: str | None = None,
+        encoding: str | None = None,
+        contexts: Contexts | None = None,
+        rdf_star: bool = False,
+        skip_invalid: bool = False,
+        odd_terms: OddTerms = "refuse",
+        blank_nodes: BlankNodes | None = None,
+    ) -> Findings:
         """Adds RDF, with the arguments of `Client.load`. With `graph`, the format must be Turtle, N-Triples or RDF/XML."""
+        reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes)
         # The protocol would move the facts of other graphs into `graph`, where `Client.load` refuses them.
         content = _upload.Content.ANY if graph is None else _upload.Content.TRIPLES
-        with self._step(), _upload.opened(file, data, format, content) as (body, _name):
+        with self._step(), _upload.opened(file, data, format, contexts, content) as upload:
             target = [("baseURI", self._store if graph is None else _terms.checked_iri(graph))]
             if graph is not None:
                 target.append(("context", f"<{graph}>"))
-            self._gateways.call(self._action(Kind.STEP, "ADD", body, target), Response.read)
+            target += upload.parameters("jsonld-context") + reading.parameters()
+            report = self._gateways.call(self._action(Kind.STEP, "ADD", upload.body, target), Response.read)
+        return Findings.of(json.loads(report or "{}"))
 
     def keep_alive(self) -> None:
         """Keeps the transaction open for another 60 s."""

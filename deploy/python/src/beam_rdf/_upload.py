@@ -7,19 +7,22 @@ import contextlib
 import enum
 import gzip
 import io
-import itertools
 import os
 import re
 import tempfile
-import uuid
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import partial
 from typing import IO, Any, Union
 
+from . import _form
 from ._gateway import Body
+from ._reading import Contexts
 
 Source = Union[str, "os.PathLike[str]", bytes, IO[bytes], IO[str]]
+Paths = Union["list[Any]", "tuple[Any, ...]"]
+"""Paths of files and directories."""
 
 _CHUNK_BYTES = 1 << 18
 _BY_CONTENT = "application/octet-stream"
@@ -27,6 +30,8 @@ _MEDIA_TYPES = {
     name: media_type
     for media_type, names in {
         "text/turtle": ["turtle", "ttl", "n3"],
+        "application/x-turtlestar": ["turtlestar", "ttls"],
+        "application/x-trigstar": ["trigstar", "trigs"],
         "application/n-triples": ["ntriples", "nt"],
         "application/n-quads": ["nquads", "nq"],
         "application/trig": ["trig"],
@@ -35,7 +40,8 @@ _MEDIA_TYPES = {
     }.items()
     for name in [media_type, *names]
 }
-_WITH_GRAPHS = ("application/n-quads", "application/trig", "application/ld+json")
+_SHORT_NAMES = {_MEDIA_TYPES[name]: name for name in ["ttl", "ttls", "trig", "trigs", "nt", "nq", "rdf", "jsonld"]}
+_WITH_GRAPHS = ("application/n-quads", "application/trig", "application/x-trigstar", "application/ld+json")
 _EXTENSIONS = {"owl": "rdfxml", "rdfs": "rdfxml", "json": "jsonld"}
 # The beginnings of zip, gzip, bzip2, xz, Zstandard with its skippable frames, and binary RDF.
 _PACKED = re.compile(rb"PK[\x03\x05\x07]|\x1f\x8b|BZh[1-9]|\xfd7zXZ|\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18|BRDF")
@@ -50,16 +56,74 @@ class Content(enum.Enum):
     """It is declared as a format that cannot name graphs, so the gateway refuses facts that do."""
 
 
+@dataclass(frozen=True)
+class Upload:
+    """A body, and the parameters that belong to it."""
+
+    body: Body
+    name: str | None
+    """The name of its file, if it has only one."""
+    format: str | None
+    """The format of the files of a form, where no media type can declare it."""
+    contexts: list[str]
+    """`URL=FILE` for each context among the files of a form."""
+
+    def parameters(self, context: str) -> list[tuple[str, str]]:
+        """`context` is the name of the parameter for contexts."""
+        return [(context, value) for value in self.contexts] + ([("format", self.format)] if self.format else [])
+
+
 @contextlib.contextmanager
 def opened(
-    source: Source | None, data: str | bytes | None, format: str | None, allowed: Content = Content.ANY
-) -> Iterator[tuple[Body, str | None]]:
-    """Yields the body, and the name of its file if it has one."""
+    source: Source | Paths | None,
+    data: str | bytes | None,
+    format: str | None,
+    contexts: Contexts | None = None,
+    allowed: Content = Content.ANY,
+) -> Iterator[Upload]:
+    """Yields the upload of a file, of several files, of a directory, or of `data`."""
     if (source is None) == (data is None):
         raise TypeError("give either a file or `data`")
     if format is not None and str(format).lower() not in _MEDIA_TYPES:
         raise ValueError(f"{format!r} is no format: use turtle, ntriples, nquads, trig, rdfxml or jsonld")
 
+    copies = [_part(f"context-{number}.jsonld", path) for number, path in enumerate((contexts or {}).values())]
+    named = [f"{url}={copy.name}" for url, copy in zip(contexts or {}, copies)]
+    short_format = None if format is None else _SHORT_NAMES[_MEDIA_TYPES[format.lower()]]
+    if isinstance(source, (str, os.PathLike)) and os.path.isdir(source):
+        source = [source]
+    if isinstance(source, (list, tuple)):
+        if allowed is Content.TRIPLES:
+            raise ValueError("a transaction loads only one file at a time into `graph`")
+        parts = [_part(name, path) for name, path in _form.files(source)]
+        yield Upload(_form.body(copies + parts), None, short_format, named)
+        return
+
+    with _one_file(source, data, format, allowed) as (part, format):
+        if copies or (part.name and format is None):
+            body = _form.body([*copies, _form.Part(part.name or "data", part.length, part.chunks)])
+            yield Upload(body, part.name or None, short_format, named)
+        else:
+            media_type = _BY_CONTENT if format is None else _MEDIA_TYPES[format.lower()]
+            yield Upload(Body(media_type, part.length, part.chunks), part.name or None, None, [])
+
+
+def _part(name: str, path: str | os.PathLike[str]) -> _form.Part:
+    """A file that is open only while it is sent, because a directory may have more files than a process may open."""
+    length = os.path.getsize(path)
+
+    def chunks() -> Iterator[bytes]:
+        with open(path, "rb") as file:
+            yield from _chunks(file, 0, length)
+
+    return _form.Part(name, length, chunks)
+
+
+@contextlib.contextmanager
+def _one_file(
+    source: Source | None, data: str | bytes | None, format: str | None, allowed: Content
+) -> Iterator[tuple[_form.Part, str | None]]:
+    """Yields the file, whose name may be empty, and its format if that is known."""
     with contextlib.ExitStack() as stack:
         file: IO[Any]
         if isinstance(source, (str, os.PathLike)):
@@ -79,7 +143,7 @@ def opened(
         if allowed is Content.TRIPLES:
             format = _format_of_triples(format, name, _beginning(file))
         length = max(0, file.seek(0, os.SEEK_END) - start)
-        yield _body(format, name, length, partial(_chunks, file, start, length)), name
+        yield _form.Part(name or "", length, partial(_chunks, file, start, length)), format
 
 
 def _beginning(file: IO[Any]) -> bytes:
@@ -122,26 +186,6 @@ def _checked_path(path: str | os.PathLike[str]) -> str | os.PathLike[str]:
 def _name(file: IO[Any]) -> str | None:
     path = getattr(file, "name", None)
     return os.fsencode(os.path.basename(path)).decode(errors="replace") if isinstance(path, str) and path else None
-
-
-def _body(format: str | None, name: str | None, length: int, chunks: Callable[[], Iterator[bytes]]) -> Body:
-    if format is not None:
-        return Body(_MEDIA_TYPES[format.lower()], length, chunks)
-    if name is None:
-        return Body(_BY_CONTENT, length, chunks)
-
-    # Only in a form does the name of a file suggest its format, as it does for `beam load`.
-    boundary = uuid.uuid4().hex
-    quotable_name = re.sub(r'["\\\x00-\x1f\x7f]', "_", name)
-    opening = (
-        f'--{boundary}\r\nContent-Disposition: form-data; name="file"; filename="{quotable_name}"\r\n\r\n'.encode()
-    )
-    closing = f"\r\n--{boundary}--\r\n".encode()
-    return Body(
-        f"multipart/form-data; boundary={boundary}",
-        len(opening) + length + len(closing),
-        lambda: itertools.chain([opening], chunks(), [closing]),
-    )
 
 
 def _encoded(content: str | bytes) -> bytes:

@@ -57,9 +57,9 @@ impl Draft {
         env: &'a Env,
     ) -> BoxFuture<'a, Result<Draft>> {
         Box::pin(async move {
-            let source = &limits.rights.restrict(source);
+            let readable = &limits.rights.restrict(source);
             let mut all_written = std::mem::take(&mut self.written);
-            let mut plan = self.resume(source, &limits, env)?;
+            let mut plan = Plan { unrestricted: source, ..self.resume(readable, &limits, env)? };
             let planning = async {
                 match step {
                     Step::Update(update) => {

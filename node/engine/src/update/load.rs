@@ -2,12 +2,14 @@
 
 use super::overlay::{FACT_BYTES, Planned};
 use super::{Change, FACT_STEPS, Plan, keep, named};
-use crate::{QueryError, Result};
+use crate::{BATCH_MAX, QueryError, Result};
 use beam_rdf::read::Quad;
-use beam_wire::settings::DEFAULT_GRAPH;
-use beam_wire::{Fact, TermId};
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::settings::{CONTEXT, DEFAULT_GRAPH, RESERVED};
+use beam_wire::{Fact, Term, TermId};
 use futures::TryStreamExt;
 use oxrdf::NamedNode;
+use std::collections::BTreeMap;
 
 impl Plan<'_> {
     pub(super) async fn load(&mut self, url: &str, into: Option<&NamedNode>, is_silent: bool) -> Result<()> {
@@ -31,8 +33,26 @@ impl Plan<'_> {
         self.change(Change::Insert, document.inserts.into_iter().collect()).await
     }
 
+    /// The JSON-LD contexts of the database, by their URLs. They hold for every writer, whichever graphs it may read.
+    async fn stored_contexts(&mut self) -> Result<BTreeMap<String, String>> {
+        let predicate = Some(TermId::of(&Term::Iri(CONTEXT.into())));
+        let pattern = Pattern { subject: None, predicate, object: None, graph: GraphPattern::Named(RESERVED.settings) };
+        let mut contexts = BTreeMap::new();
+        for Fact { subject, object, .. } in self.unrestricted.lookup(vec![pattern], BATCH_MAX).await?.facts {
+            let mut terms = BTreeMap::from_iter(self.unrestricted.terms(vec![subject, object]).await?);
+            if let (Some(Term::Iri(url)), Some(Term::Literal { lexical, .. })) =
+                (terms.remove(&subject), terms.remove(&object))
+            {
+                self.meter.take(lexical.len())?;
+                contexts.insert(url, lexical);
+            }
+        }
+        Ok(contexts)
+    }
+
     async fn read_document(&mut self, url: &str, into: Option<&str>, document: &mut Planned) -> Result<()> {
-        let mut parts = self.limits.web_for(url)?.load(url, into, self.memory.clone());
+        let web = self.limits.web_for(url)?;
+        let mut parts = web.load(url, into, Ok(self.stored_contexts().await?), self.memory.clone());
         while let Some(quads) = parts.try_next().await? {
             self.meter.prepare_for(4 * FACT_STEPS * quads.len()).await?;
             self.meter.take(FACT_BYTES * quads.len())?;

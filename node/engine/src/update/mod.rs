@@ -119,9 +119,9 @@ pub fn plan_update<'a>(
     env: &'a Env,
 ) -> BoxFuture<'a, Result<Changes, QueryError>> {
     Box::pin(async move {
-        let source = &limits.rights.restrict(source);
+        let readable = &limits.rights.restrict(source);
         let planning = async {
-            let mut plan = Plan::new(source, &limits, env);
+            let mut plan = Plan { unrestricted: source, ..Plan::new(readable, &limits, env) };
             plan.memory.include(update.footprint.bytes);
             limits.record_settings(&mut plan.reads);
             plan.update(update).await?;
@@ -144,6 +144,8 @@ async fn within_deadline<T>(
 
 struct Plan<'p> {
     source: &'p dyn Source,
+    /// The same with the graphs that the limits hide, for the settings that LOAD follows.
+    unrestricted: &'p dyn Source,
     limits: &'p Limits,
     env: &'p Env,
     memory: Arc<Memory>,
@@ -167,7 +169,7 @@ impl<'p> Plan<'p> {
         let mut reads = Reads::default();
         reads.continue_with(&limits.rights, env.sizes());
         let (planned, streamed, written) = Default::default();
-        Plan { source, limits, env, memory, meter, planned, streamed, reads, written }
+        Plan { source, unrestricted: source, limits, env, memory, meter, planned, streamed, reads, written }
     }
 
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
@@ -199,11 +201,11 @@ impl<'p> Plan<'p> {
     ) -> Result<(), QueryError> {
         match operation {
             Operation::InsertData(data) => {
-                let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
+                let facts = self.fill(Change::Insert, data, &HashMap::new(), &[], data_blanks).await?;
                 self.change(Change::Insert, facts).await
             }
             Operation::DeleteData(data) => {
-                let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
+                let facts = self.fill(Change::Delete, data, &HashMap::new(), &[], data_blanks).await?;
                 let facts = Box::pin(self.find_in_all_graphs(facts)).await?;
                 self.change(Change::Delete, facts).await
             }
@@ -278,6 +280,7 @@ impl<'p> Plan<'p> {
     /// The facts of a template for one row. Their terms are kept.
     async fn fill<'u>(
         &mut self,
+        change: Change,
         template: &'u [Quads],
         columns: &HashMap<&oxrdf::Variable, usize>,
         values: &[Option<Term>],
@@ -302,7 +305,9 @@ impl<'p> Plan<'p> {
             for triple in triples {
                 let terms =
                     self.meter.transient(|meter| Row { columns, values, env, meter }.triple(triple, blanks)).await?;
-                let Some([subject, predicate, object]) = terms else { continue };
+                // The other annotations of a quoted triple still need its link.
+                let stays = change == Change::Delete && triple.quoted().is_some();
+                let Some([subject, predicate, object]) = terms.filter(|_| !stays) else { continue };
                 let mut id = |term| keep(&mut self.planned, &self.meter, term);
                 facts.push(Fact { subject: id(subject)?, predicate: id(predicate)?, object: id(object)?, graph });
                 self.meter.take(FACT_BYTES)?;
@@ -365,10 +370,10 @@ impl<'p> Plan<'p> {
         let mut inserts = vec![];
         let mut in_all_graphs = vec![];
         for row in rows {
-            let mut deletes = self.fill(&modify.delete, &columns, &row, &mut Blanks::new()).await?;
+            let mut deletes = self.fill(Change::Delete, &modify.delete, &columns, &row, &mut Blanks::new()).await?;
             in_all_graphs.extend(deletes.extract_if(.., |fact| fact.graph == all_graphs::id()));
             self.change(Change::Delete, deletes).await?;
-            inserts.extend(self.fill(&modify.insert, &columns, &row, &mut Blanks::new()).await?);
+            inserts.extend(self.fill(Change::Insert, &modify.insert, &columns, &row, &mut Blanks::new()).await?);
             self.planned.within(self.limits.facts_max.saturating_sub(inserts.len() + in_all_graphs.len()))?;
         }
         let deletes = Box::pin(self.find_in_all_graphs(in_all_graphs)).await?;

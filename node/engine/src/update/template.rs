@@ -34,6 +34,10 @@ impl Row<'_> {
         triple: &'u TriplePattern,
         blanks: &mut Blanks<'u>,
     ) -> Result<Option<[Term; 3]>, QueryError> {
+        if let (TermPattern::Blank(node), Some(quoted)) = (&triple.subject, triple.quoted()) {
+            let Some(quoted) = self.triple(quoted, blanks)? else { return Ok(None) };
+            blanks.insert(node, beam_rdf::star::reifier(&quoted).map_err(QueryError::Invalid)?);
+        }
         let subject = self.term(&triple.subject, blanks)?.filter(is_node);
         let predicate = self.name(&triple.predicate)?.filter(|term| matches!(term, Term::Iri(_)));
         let object = self.term(&triple.object, blanks)?;
@@ -56,6 +60,10 @@ impl Row<'_> {
         match term {
             TermPattern::Variable(variable) => self.value(variable),
             TermPattern::Iri(_) | TermPattern::Literal(_) => self.pay(term.heap_bytes()).map(|()| constant(term)),
+            TermPattern::Blank(node) if term.is_quoted() => {
+                let reifier = blanks.get(node);
+                self.pay(reifier.map_or(0, bytes_of)).map(|()| reifier.cloned())
+            }
             TermPattern::Blank(node) => {
                 self.pay(term.heap_bytes())?;
                 let new = || Term::Blank(format!("b{:032x}", self.env.random_u128()));

@@ -116,7 +116,7 @@ fn iri<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> 
     reserve_term(bytes, cx)?;
     cx.work(bytes * PARSE_STEPS)?;
     let iri = match cx.base_iri() {
-        Some(base) => base.resolve(text).ok().map(|iri| NamedNode::new_unchecked(iri.into_inner())),
+        Some(base) => oxiri::IriRef::parse(text).ok().and_then(|_| NamedNode::new(beam_iri::resolve(base, text)).ok()),
         None => NamedNode::new(text).ok(),
     };
     Ok(Cell::Owned(iri.or_type_error()?.into()))

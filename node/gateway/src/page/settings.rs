@@ -34,6 +34,13 @@ async fn describe(exchange: &Exchange<'_>, version: Version) -> Result<Response,
     })))
 }
 
+/// The texts of the stored JSON-LD contexts by their URLs, for `beam load --url`, which reads its files itself.
+pub async fn contexts(exchange: &Exchange<'_>) -> Result<Response, Problem> {
+    let respond =
+        |version| async move { Ok(json(&json!(exchange.client()?.contexts(Position::Exact(version)).await?))) };
+    read_version(exchange, Wanted::volatile(), respond).await
+}
+
 /// Sets `union-default-graph` to the value of that parameter.
 pub async fn write(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let is_on = exchange.parameters.switch("union-default-graph")?;

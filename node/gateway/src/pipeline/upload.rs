@@ -1,24 +1,31 @@
 //! RDF in the body of a request: parsed on a thread while it arrives, and added to a transaction.
 
+mod choices;
+mod findings;
+mod form;
+
+pub use choices::{PARAMETERS, is_rdf_star, odd_terms};
+pub use findings::Findings;
+
 use crate::http::body::{self, Incoming, SizeLimit};
 use crate::http::encoding::Coding;
 use crate::http::negotiate::{BINARY_RDF, GRAPHS, essence, list};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
-use crate::rights::Right;
 use crate::share::Work;
 use beam_client::{Builder, BulkTransaction, LoadId, NamedLoad, Receipt};
 use beam_engine::MEMORY_BYTES;
-use beam_rdf::read::{Allowance, Encoding, Format, OddTerms, Options, Progress, Quad, ReadError};
+use beam_rdf::read::{Allowance, Contexts, Encoding, Format, Neighbours, Options, Progress, Quad, ReadError};
 use beam_wire::{Code, Term};
 use bytes::{Buf, Bytes};
+use choices::Choices;
 use futures::stream::{BoxStream, Stream, StreamExt, TryStreamExt};
 use mime::Mime;
 use std::io::{self, Read};
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tokio::sync::mpsc;
 
 /// Chunks that wait for the parser, and batches that wait for the transaction: enough to keep both busy.
@@ -31,9 +38,6 @@ const EXPANSION_MAX: u64 = 100;
 
 /// The prefixes and the ignored keys that are kept of all files of a form.
 const NAMES_MAX: usize = 1000;
-
-/// What the parser of forms may buffer: the text before a file, and its headers. It searches all of that again for each chunk.
-const FORM_BUFFER_BYTES_MAX: usize = 2 << 20;
 
 /// Media types that say nothing about the format, which the content must show then.
 const PACKED: [&str; 9] = [
@@ -66,11 +70,12 @@ impl Destination {
             Some(Term::Iri(iri)) if !(keeps_default_graph && has_graphs) => iri.clone(),
             _ => store,
         };
-        let Syntax { format, expected, encoding } = syntax;
+        let Syntax { format, expected, encoding, is_rdf_star } = syntax;
         Options {
             format,
             expected,
             encoding,
+            is_rdf_star,
             base: Some(base),
             graph: graph.clone(),
             keeps_default_graph,
@@ -85,6 +90,7 @@ pub struct Forward {
     pub base: Option<String>,
     /// The labels of blank nodes name the nodes of the database.
     pub keeps_labels: bool,
+    pub is_for_deleting: bool,
     pub batches: mpsc::Sender<Vec<Quad>>,
 }
 
@@ -97,6 +103,9 @@ pub struct Uploaded {
     pub prefixes: Vec<(String, String)>,
     /// Keys of JSON-LD that no context defines.
     pub ignored_keys: Vec<String>,
+    pub findings: Findings,
+    /// One of its documents is only a context for the others.
+    has_context: bool,
     /// The hash of its documents.
     pub content: blake3::Hasher,
     /// Its name in the history, if it has the names of files.
@@ -125,6 +134,8 @@ struct Syntax {
     /// The format that a browser has guessed. The content may overrule it.
     expected: Option<Format>,
     encoding: Option<Encoding>,
+    /// The media type says so.
+    is_rdf_star: bool,
 }
 
 impl<'e> Upload<'e> {
@@ -132,14 +143,14 @@ impl<'e> Upload<'e> {
     pub fn of(exchange: &'e Exchange<'e>, body: Incoming) -> Result<Upload<'e>, Problem> {
         // The parser recognizes the coding by itself.
         Coding::of_request(&exchange.head.headers)?;
-        let media_type = body::media_type(&exchange.head.headers);
+        let (media_type, choices) = (body::media_type(&exchange.head.headers), Choices::of(exchange)?);
         let form = media_type.as_ref().filter(|media_type| media_type.essence_str() == "multipart/form-data");
         let content = match form.and_then(|form| form.get_param(mime::BOUNDARY)) {
             Some(boundary) => Content::Multipart(boundary.to_string()),
-            None => Content::Document(Syntax::of_body(media_type.as_ref())?),
+            None => Content::Document(Syntax::of_body(media_type.as_ref(), &choices)?),
         };
         let (limit, allowance) = limits(exchange);
-        let reader = Reader { exchange, limit, allowance, fact_bytes: Arc::default() };
+        let reader = Reader { exchange, choices, limit, allowance, fact_bytes: Arc::default() };
         Ok(Upload { reader, content, chunks: body::chunks(body, limit)?.boxed() })
     }
 
@@ -186,33 +197,33 @@ impl<'e> Upload<'e> {
         let _parser = exchange.permit(Work::Upload).await?;
 
         let reading = async {
-            let boundary = match content {
-                Content::Document(syntax) => return reader.insert("body", syntax, chunks, &mut sink).await,
-                Content::Multipart(boundary) => boundary,
-            };
-            let buffered = AtomicUsize::new(0);
-            let mut form = multer::Multipart::new(one_at_a_time(bounded(chunks, &buffered)), boundary);
-            let mut has_file = false;
-            while let Some(file) = form.next_field().await.map_err(invalid_form)? {
-                if file.name() == Some("graph") && file.file_name().is_none() {
-                    let detail =
-                        "the form has a field `graph`: name the graph in the URL, as ?graph=IRI. Nothing was changed";
-                    return Err(Problem::invalid(detail));
+            match content {
+                Content::Multipart(boundary) => form::read(&reader, chunks, boundary, &mut sink).await,
+                Content::Document(syntax) => {
+                    let may_need_contexts = matches!(syntax.format, None | Some(Format::JsonLd));
+                    let contexts = if may_need_contexts { reader.contexts(None).await } else { Contexts::default() };
+                    reader.insert("body", syntax, &contexts, chunks, &mut sink).await
                 }
-                has_file = true;
-                let syntax = Syntax::of_file(file.content_type(), file.file_name())?;
-                let name = file.file_name().or(file.name()).unwrap_or("body").to_owned();
-                if file.file_name().is_some() && sink.uploaded.files.len() < NAMES_MAX {
-                    sink.uploaded.files.push(name.clone());
-                }
-                let chunks = file.inspect(|_| buffered.store(0, Relaxed)).map_err(invalid_form);
-                reader.insert(&name, syntax, chunks, &mut sink).await?;
-                buffered.store(0, Relaxed);
             }
-            if has_file { Ok(()) } else { Err(Problem::invalid("the form has no file. Nothing was changed")) }
         };
         exchange.receive(exchange.caller.limits.transfer_timeout, reading).await?;
-        Ok(sink)
+        sink.uploaded.check_has_facts(exchange).map(|()| sink)
+    }
+}
+
+impl Uploaded {
+    /// Only a body that says so stands for an empty graph, and none of which nothing is left.
+    fn check_has_facts(&self, exchange: &Exchange<'_>) -> Result<(), Problem> {
+        let replaces = exchange.head.method == hyper::Method::PUT && !exchange.path().contains("/transactions/");
+        let why = match self.findings.first_skipped() {
+            _ if self.facts > 0 => return Ok(()),
+            Some(first) if replaces => format!("the body has no valid fact: {first}"),
+            _ if self.has_context => {
+                "this JSON holds no RDF, but only a context. An empty graph is written as []".into()
+            }
+            _ => return Ok(()),
+        };
+        Err(Problem::invalid(format!("{why}. Nothing was changed")))
     }
 }
 
@@ -224,15 +235,6 @@ pub fn limits(exchange: &Exchange<'_>) -> (SizeLimit, Allowance) {
         None => Allowance::new(limit.bytes, MEMORY_BYTES as u64),
     };
     (limit, allowance)
-}
-
-/// What the request wants for odd terms. Only an admin may keep them, because other programs may then refuse the database's exports.
-pub fn odd_terms(exchange: &Exchange<'_>) -> Result<OddTerms, Problem> {
-    match exchange.parameters.one("odd-terms")? {
-        None | Some("refuse") => Ok(OddTerms::Refuse),
-        Some("keep") => exchange.caller.require(Right::KeepOddTerms).map(|()| OddTerms::Keep),
-        Some(other) => Err(Problem::invalid(format!("`odd-terms` must be refuse or keep, not {other:?}"))),
-    }
 }
 
 /// The encoding that the `charset` of a media type names, unless that is UTF-8.
@@ -276,40 +278,10 @@ struct Sink<'s> {
     uploaded: Uploaded,
 }
 
-/// Fails if the chunks exceed [`FORM_BUFFER_BYTES_MAX`] before `buffered` is reset.
-fn bounded<'a>(
-    chunks: BoxStream<'a, Result<Bytes, Problem>>,
-    buffered: &'a AtomicUsize,
-) -> impl Stream<Item = Result<Bytes, Problem>> + Send + Unpin + 'a {
-    chunks.map(|chunk| {
-        let chunk = chunk?;
-        if buffered.fetch_add(chunk.len(), Relaxed) + chunk.len() > FORM_BUFFER_BYTES_MAX {
-            let detail = format!(
-                "the form has more than {FORM_BUFFER_BYTES_MAX} bytes outside of its files: check its boundary"
-            );
-            return Err(Problem::of_code(Code::TooLarge, detail));
-        }
-        Ok(chunk)
-    })
-}
-
-/// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that arrives together with the end.
-fn one_at_a_time<T>(chunks: impl Stream<Item = T> + Unpin) -> impl Stream<Item = T> {
-    futures::stream::unfold(chunks, |mut chunks| async {
-        tokio::task::yield_now().await;
-        Some((chunks.next().await?, chunks))
-    })
-}
-
-fn invalid_form(error: multer::Error) -> Problem {
-    let problem = Problem::invalid(format!("the multipart body is invalid: {error}"));
-    let multer::Error::StreamReadFailed(cause) = error else { return problem };
-    cause.downcast().map_or(problem, |cause| *cause)
-}
-
 impl Syntax {
-    fn of_body(media_type: Option<&Mime>) -> Result<Syntax, Problem> {
-        let format = format_of(media_type);
+    fn of_body(media_type: Option<&Mime>, choices: &Choices) -> Result<Syntax, Problem> {
+        let star = media_type.and_then(|media_type| Format::of_star_name(media_type.essence_str()));
+        let format = choices.format.or(star).or(format_of(media_type));
         if format.is_none() && !media_type.is_some_and(|media_type| PACKED.contains(&media_type.essence_str())) {
             let types = list(GRAPHS);
             let detail = format!(
@@ -317,13 +289,20 @@ impl Syntax {
             );
             return Err(Problem::media_type(detail));
         }
-        Ok(Syntax { format, expected: None, encoding: encoding(media_type)? })
+        Ok(Syntax {
+            format,
+            expected: None,
+            encoding: choices.encoding.or(encoding(media_type)?),
+            is_rdf_star: star.is_some(),
+        })
     }
 
     /// Browsers and curl guess the types of files badly, so a file's name counts first.
-    fn of_file(media_type: Option<&Mime>, file: Option<&str>) -> Result<Syntax, Problem> {
-        let expected = file.and_then(|file| Format::of_path(Path::new(file))).or(format_of(media_type));
-        Ok(Syntax { format: None, expected, encoding: encoding(media_type)? })
+    fn of_file(media_type: Option<&Mime>, file: Option<&str>, choices: &Choices) -> Result<Syntax, Problem> {
+        let star = media_type.and_then(|media_type| Format::of_star_name(media_type.essence_str()));
+        let expected = file.and_then(|file| Format::of_input(Path::new(file))).or(star).or(format_of(media_type));
+        let encoding = choices.encoding.or(encoding(media_type)?);
+        Ok(Syntax { format: choices.format, expected, encoding, is_rdf_star: star.is_some() })
     }
 }
 
@@ -335,6 +314,7 @@ fn format_of(media_type: Option<&Mime>) -> Option<Format> {
 /// Reads the documents of one body.
 struct Reader<'e> {
     exchange: &'e Exchange<'e>,
+    choices: Choices,
     limit: SizeLimit,
     allowance: Allowance,
     /// The size of the facts so far.
@@ -349,19 +329,45 @@ impl Drop for Reader<'_> {
 }
 
 impl Reader<'_> {
+    /// Where the documents of the body find their contexts.
+    async fn contexts(&self, form: Option<Arc<dyn Neighbours>>) -> Contexts {
+        let client = self.exchange.client_within(self.exchange.caller.limits.timeout);
+        let mut contexts = Contexts::default();
+        contexts.stored = Arc::new(Box::pin(client.contexts_for_load()).await);
+        contexts.copies = self.choices.contexts.clone();
+        contexts.form = form;
+        contexts
+    }
+
+    fn options(&self, syntax: Syntax, contexts: &Contexts, sink: &Sink<'_>) -> Options {
+        let Choices { base, is_rdf_star, odd_terms, kept_labels, .. } = &self.choices;
+        let store = sink.forward.and_then(|forward| forward.base.clone()).unwrap_or_else(|| self.exchange.url("store"));
+        let options = sink.to.options(syntax, store);
+        Options {
+            base: base.clone().or(options.base),
+            keeps_labels: kept_labels.is_some() || sink.forward.is_some_and(|forward| forward.keeps_labels),
+            label_encoding: kept_labels.unwrap_or_default(),
+            odd_terms: *odd_terms,
+            repairs: sink.uploaded.findings.repairs(),
+            is_rdf_star: *is_rdf_star || options.is_rdf_star,
+            is_for_deleting: sink.forward.is_some_and(|forward| forward.is_for_deleting),
+            contexts: contexts.clone(),
+            ..options
+        }
+    }
+
     async fn insert(
         &self,
         name: &str,
         syntax: Syntax,
+        contexts: &Contexts,
         chunks: impl Stream<Item = Result<Bytes, Problem>>,
         sink: &mut Sink<'_>,
     ) -> Result<(), Problem> {
         let (output, mut batches) = mpsc::channel(WAITING_MAX);
         let (receiving, input) = pipe(self.exchange, chunks);
-        let base = sink.forward.and_then(|forward| forward.base.clone()).unwrap_or_else(|| self.exchange.url("store"));
-        let keeps_labels = sink.forward.is_some_and(|forward| forward.keeps_labels);
-        let options = Options { keeps_labels, odd_terms: odd_terms(self.exchange)?, ..sink.to.options(syntax, base) };
-        let parsing = self.parse(name.to_owned(), options, input, output);
+        let skipped = self.choices.skips_invalid.then(|| sink.uploaded.findings.clone());
+        let parsing = self.parse(name.to_owned(), self.options(syntax, contexts, sink), skipped, input, output);
         let inserting = async {
             let (Destination::Graph(own) | Destination::Dataset(own)) = sink.to;
             while let Some(batch) = batches.recv().await {
@@ -374,6 +380,7 @@ impl Reader<'_> {
                 if let Some(kept) = &mut sink.kept {
                     SizeLimit { bytes: beam_client::TEXT_BYTES_MAX as u64, advice: "send fewer shapes" }
                         .check(self.fact_bytes.load(Relaxed))?;
+                    sink.uploaded.facts += batch.len() as u64;
                     kept.extend(batch.into_iter().map(|quad| quad.fact));
                     continue;
                 }
@@ -402,13 +409,17 @@ impl Reader<'_> {
         uploaded.prefixes.truncate(NAMES_MAX);
         uploaded.ignored_keys.extend(progress.ignored_keys());
         uploaded.ignored_keys.truncate(NAMES_MAX);
+        uploaded.has_context |= progress.is_only_context();
+        progress.warnings().iter().for_each(|warning| uploaded.findings.warn(format!("{name}: {warning}")));
         Ok(())
     }
 
+    /// With `skipped`, invalid parts are noted there.
     async fn parse(
         &self,
         name: String,
         options: Options,
+        skipped: Option<Findings>,
         input: Input,
         output: mpsc::Sender<Vec<Quad>>,
     ) -> Result<Progress, Problem> {
@@ -424,8 +435,16 @@ impl Reader<'_> {
             loop {
                 let (mut batch, mut bytes) = (Vec::new(), 0);
                 while bytes < BATCH_BYTES
-                    && let Some(quad) = quads.next().transpose().map_err(problem)?
+                    && let Some(next) = quads.next()
                 {
+                    allowance.release();
+                    let quad = match (next, &skipped) {
+                        (Err(error), Some(findings)) if error.skipped.is_some() && !allowance.is_cancelled() => {
+                            findings.skip(&error);
+                            continue;
+                        }
+                        (next, _) => next.map_err(problem)?,
+                    };
                     let own_bytes = Builder::bytes_of(&quad.fact, quad.graph.as_ref());
                     if fact_bytes.fetch_add(own_bytes as u64, Relaxed) > fact_bytes_max {
                         let detail = format!(
@@ -435,7 +454,6 @@ impl Reader<'_> {
                     }
                     bytes += size_of::<Quad>() + own_bytes;
                     batch.push(quad);
-                    allowance.release();
                 }
                 // Without a receiver, the request has ended.
                 if batch.is_empty() || output.blocking_send(batch).is_err() {

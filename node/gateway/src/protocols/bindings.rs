@@ -3,6 +3,7 @@
 use crate::http::parameters::Parameters;
 use crate::http::problem::Problem;
 use beam_rdf::label::from_foreign;
+use beam_rdf::star;
 use beam_wire::{Code, Term};
 use std::collections::BTreeMap;
 
@@ -35,6 +36,7 @@ pub fn term(text: &str) -> Result<Term, Problem> {
 fn parse(text: &str) -> Result<Term, String> {
     match text.strip_prefix("_:") {
         Some(label) if !label.is_empty() => Ok(Term::Blank(from_foreign(label))),
+        _ if text.starts_with("<<") && !text.starts_with("<<(") => star::parse_reifier(text),
         _ => beam_engine::parse_term(text),
     }
 }

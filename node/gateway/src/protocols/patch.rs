@@ -13,14 +13,14 @@ use crate::pipeline::key;
 use crate::pipeline::precondition::Subject;
 use crate::pipeline::read::is_conditional;
 use crate::pipeline::reserve::TemporaryFile;
-use crate::pipeline::upload::{self, BATCH_BYTES, WAITING_MAX};
+use crate::pipeline::upload::{self, BATCH_BYTES, Findings, WAITING_MAX};
 use crate::pipeline::write::{Change, Draft, Facts, Gathered, write};
 use crate::protocols::store::request;
 use crate::rights::Right;
 use crate::share::Work;
 use beam_client::{Advance, Builder, BulkTransaction, FactChange};
 use beam_rdf::read::patch::{Changes, Checks, EXPANSION_MAX, MEDIA_TYPE, PatchReader, Totals};
-use beam_rdf::read::{Allowance, Encoding, ReadError};
+use beam_rdf::read::{Allowance, Encoding, ReadError, Repairs};
 use beam_wire::{Code, Term, Version};
 use futures::future::BoxFuture;
 use hyper::header::HeaderName;
@@ -53,9 +53,10 @@ pub fn is_sent(exchange: &Exchange<'_>) -> bool {
 pub async fn serve(exchange: &Exchange<'_>, subject: Subject<'_>, body: Incoming) -> Result<Response, Problem> {
     exchange.parameters.only(&PARAMETERS)?;
     let (advance, encoding) = (advance(exchange)?, encoding(exchange)?);
-    let mut patch = Patch { exchange, subject, advance, encoding, body, totals: Totals::default() };
+    let mut patch =
+        Patch { exchange, subject, advance, encoding, body, totals: Totals::default(), findings: Findings::default() };
     let written = write(exchange, Change::Facts(subject, &mut patch)).await?;
-    Ok(written.label(respond(exchange, written.committed.version, patch.totals)))
+    Ok(written.label(respond(exchange, written.committed.version, &patch)))
 }
 
 /// The body of a request.
@@ -66,6 +67,7 @@ struct Patch<'e> {
     encoding: Option<Encoding>,
     body: Incoming,
     totals: Totals,
+    findings: Findings,
 }
 
 impl Facts for Patch<'_> {
@@ -77,7 +79,8 @@ impl Facts for Patch<'_> {
             let (caller, file) = (exchange.caller.clone(), exchange.temporary_file().into());
             let guard = Arc::new(RowGuard { caller, only, file, refusal: OnceLock::new() });
 
-            let reading = read(exchange, &guard, self.encoding, std::mem::take(&mut self.body));
+            let reading =
+                read(exchange, &guard, self.encoding, std::mem::take(&mut self.body), self.findings.repairs());
             let (content, mut changes) = exchange.receive(exchange.caller.limits.transfer_timeout, reading).await?;
             self.totals = changes.totals();
             let prefixes = Vec::from_iter(std::mem::take(&mut changes.prefixes));
@@ -164,6 +167,7 @@ async fn read(
     guard: &Arc<RowGuard>,
     encoding: Option<Encoding>,
     body: Incoming,
+    repairs: Repairs,
 ) -> Result<(blake3::Hash, Changes), Problem> {
     let (limit, allowance) = upload::limits(exchange);
     let limit = SizeLimit { advice: "split it, or use `beam patch` with a certificate", ..limit };
@@ -177,7 +181,7 @@ async fn read(
             .map_err(|problem| io::Error::other(own_guard.refusal.get_or_init(|| problem).clone()))
     };
     let memory_bytes = exchange.upload_bytes().unwrap_or(MEMORY_BYTES).min(MEMORY_BYTES);
-    let checks = Checks { graph: Some(check_graph), skip: None, odd_terms: upload::odd_terms(exchange)? };
+    let checks = Checks { graph: Some(check_graph), skip: None, odd_terms: upload::odd_terms(exchange)?, repairs };
     let parse = move || {
         let mut changes = Changes::new(memory_bytes as usize).guarded_by(Box::new(check));
         let reader = PatchReader::of_body(input, "body", encoding, allowance)?;
@@ -252,9 +256,11 @@ fn send_net(changes: Changes, output: &mpsc::Sender<Vec<FactChange>>) -> io::Res
     }
 }
 
-fn respond(exchange: &Exchange<'_>, version: Version, totals: Totals) -> Response {
-    if !exchange.wants_representation() {
-        return empty(StatusCode::NO_CONTENT);
+fn respond(exchange: &Exchange<'_>, version: Version, Patch { totals, findings, .. }: &Patch<'_>) -> Response {
+    let report = json!({ "version": version.to_string(), "inserts": totals.inserts, "deletes": totals.deletes });
+    match exchange.wants_representation() {
+        _ if findings.has_changes() => json(&findings.add_to(report)),
+        true => json(&report),
+        false => empty(StatusCode::NO_CONTENT),
     }
-    json(&json!({ "version": version.to_string(), "inserts": totals.inserts, "deletes": totals.deletes }))
 }

@@ -14,7 +14,7 @@ use crate::protocols::{bindings, description, rdf4j};
 use crate::rights::Right;
 use crate::share::{Permit, Work};
 use beam_client::{ClientError, Dataset, Notice, SETTINGS_GRAPH, Statement, TEXT_BYTES_MAX, TextTooLong};
-use beam_engine::{Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
+use beam_engine::{Limits, MEMORY_BYTES, QueryError, Request, STAR_VERSION, Text, decode};
 use beam_wire::env::Control;
 use beam_wire::{Code, Term};
 use bytes::Bytes;
@@ -318,6 +318,12 @@ pub fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Resul
     // RDF4J and Stardog have these names.
     let infers = exchange.parameters.switch("infer")?.or(exchange.parameters.switch("reasoning")?);
     let deletes_from_all = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(false);
+
+    // The declaration is on the first line, so that errors name the sender's lines. One in the text overrides it.
+    let has_triples = request == Request::Update && (text.contains("<<") || text.contains("{|"));
+    let is_star = has_triples && crate::pipeline::upload::is_rdf_star(exchange)?;
+    let text =
+        if is_star { &format!("VERSION \"{STAR_VERSION}\" {}", text.trim_start_matches('\u{FEFF}')) } else { text };
 
     let mut statement = exchange.caller.own(Statement::new(text).base_iri(base_iri(exchange)?));
     statement.scope.dataset = dataset;

@@ -14,7 +14,7 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key::{Record, fingerprint};
 use crate::pipeline::precondition::Subject;
 use crate::pipeline::read::{Wanted, is_conditional, read_version, resolve};
-use crate::pipeline::upload::{Destination, Upload, Uploaded};
+use crate::pipeline::upload::{self, Destination, Upload, Uploaded};
 use crate::pipeline::write::{Change, Draft, Facts, Gathered};
 use crate::protocols::{patch, sparql};
 use crate::rights::Right;
@@ -32,7 +32,7 @@ use serde_json::json;
 const ALL_QUADS: &str = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
 
 /// The parameters of a request for the whole database. With a misspelt `graph`, a PUT would replace all graphs.
-const DATASET_PARAMETERS: [&str; 6] = ["at", "timeout", "format", "output", "file", "odd-terms"];
+const DATASET_PARAMETERS: [&str; 4] = ["at", "timeout", "output", "file"];
 
 /// What a URL names.
 enum Target {
@@ -120,7 +120,7 @@ fn fuseki_target(exchange: &Exchange<'_>) -> Result<Target, Problem> {
     match (exchange.parameters.one("graph")?, exchange.parameters.one("default")?) {
         (None, None) => {
             let advice = |problem| Problem::invalid(format!("{problem}, or name a graph with `graph` or `default`"));
-            exchange.parameters.only(&DATASET_PARAMETERS).map_err(advice)?;
+            exchange.parameters.only(&[&DATASET_PARAMETERS[..], &upload::PARAMETERS].concat()).map_err(advice)?;
             Ok(Target::Dataset)
         }
         (None, Some(_)) | (Some("default" | DEFAULT_GRAPH), None) => Ok(Target::Graph(None)),
@@ -234,18 +234,20 @@ impl Graphs<'_> {
     fn respond(&self, endpoint: Endpoint, committed: &Committed) -> Response {
         let Graphs { exchange, uploaded, .. } = self;
         let Record { id, facts, has_created, .. } = committed.record.expect("an upload has a record");
-        let mut response = if exchange.wants_representation() {
-            let load = if committed.is_repeat { None } else { uploaded.load };
-            json(&json!({
-                "version": committed.version.to_string(), "facts": facts, "ignored_keys": uploaded.ignored_keys,
-                "load": load.map(|load| load.to_string()),
-            }))
-        } else if endpoint == Endpoint::Own || exchange.head.method == Method::DELETE {
-            empty(StatusCode::NO_CONTENT)
-        } else {
-            let Uploaded { facts, triples, .. } = uploaded;
-            json(&json!({ "count": facts, "tripleCount": triples, "quadCount": facts - triples }))
-        };
+        let mut response =
+            if exchange.wants_representation() || (endpoint == Endpoint::Own && uploaded.findings.has_changes()) {
+                let load = if committed.is_repeat { None } else { uploaded.load };
+                json(&uploaded.findings.add_to(json!({
+                    "version": committed.version.to_string(), "facts": facts, "ignored_keys": uploaded.ignored_keys,
+                    "load": load.map(|load| load.to_string()),
+                })))
+            } else if endpoint == Endpoint::Own || exchange.head.method == Method::DELETE {
+                empty(StatusCode::NO_CONTENT)
+            } else {
+                let Uploaded { facts, triples, .. } = uploaded;
+                let counts = json!({ "count": facts, "tripleCount": triples, "quadCount": facts - triples });
+                json(&if uploaded.findings.has_changes() { uploaded.findings.add_to(counts) } else { counts })
+            };
 
         if has_created {
             *response.status_mut() = StatusCode::CREATED;
@@ -266,7 +268,8 @@ fn new_graph(exchange: &Exchange<'_>, id: TransactionId) -> String {
 /// The hash of what a write asks for. It leaves out what differs between gateways and between retries, such as the boundary of a form.
 pub fn request(exchange: &Exchange<'_>, content: blake3::Hash) -> u128 {
     let given = |name| exchange.parameters.all(name).next().map(|value| format!("{name}={value}"));
-    let target = ["graph", "default", "dataset"].into_iter().find_map(given).unwrap_or_default();
+    let mut target = ["graph", "default", "dataset"].into_iter().find_map(given).unwrap_or_default();
+    target.extend(upload::PARAMETERS.into_iter().filter_map(given).map(|option| format!("&{option}")));
     let (method, path) = (exchange.head.method.as_str(), exchange.head.uri.path());
     fingerprint([method.as_bytes(), path.as_bytes(), target.as_bytes(), content.as_bytes()])
 }

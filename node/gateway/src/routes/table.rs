@@ -198,6 +198,10 @@ pub static ROUTES: &[Route] = &[
         .uncounted(),
     Route::new(&API, Database, ("GET, HEAD", "/api/settings"), Reads, |exchange, _| Box::pin(settings::read(exchange)))
         .public(),
+    Route::new(&API, Database, ("GET, HEAD", "/api/contexts"), Reads, |exchange, _| {
+        Box::pin(settings::contexts(exchange))
+    })
+    .needs(Right::Write),
     Route::new(&API, Database, ("POST", "/api/settings"), WritesPlainly, |exchange, _| {
         Box::pin(settings::write(exchange))
     })

@@ -1,14 +1,16 @@
-//! Makes one chunk of a file into batches. Most lines repeat the words of earlier ones, and each word becomes a term only once.
+//! Makes some chunks into batches. Most lines repeat the words of earlier ones, and each word becomes a term only once.
 
 use crate::read::lines::Line;
 use crate::read::plain::{self, Words};
 use crate::read::{Chunk, Quad, ReadError, Source, fact_too_large};
+use crate::star;
 use beam_wire::Term;
 use beam_wire::command::{Builder, FactRef};
 use beam_wire::env::Size;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::settings::SHAPES_GRAPH;
 use foldhash::HashMap;
+use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
 /// Size of the terms and facts of one entry before compression. The rest is format, epoch, id, index and counts.
@@ -18,27 +20,44 @@ const GROWTH_BYTES: usize = 256;
 /// Tables begin with room for so many facts, which is about a usual batch.
 const RESERVED_FACTS: usize = 2048;
 
-/// Where the facts of the shapes graph go.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Shapes {
-    InBatches,
-    Apart,
+/// What the caller does with the outcomes.
+#[derive(Clone, Copy)]
+pub(super) struct Rules {
+    /// The facts of the shapes graph are in no batch.
+    pub diverts_shapes: bool,
+    pub skips_invalid: bool,
 }
 
-/// Something that a chunk has. A batch follows the errors among its facts.
+/// A chunk of a file, or why the file cannot be opened.
+#[derive(Clone)]
+pub(super) struct Piece {
+    pub file: usize,
+    pub content: Result<(Chunk, Arc<Source>), ReadError>,
+}
+
+/// Something that a chunk has, perhaps with the number of its file. A batch follows the errors among its facts.
 pub(super) enum Outcome {
     Batch(Filled),
-    Shape(Quad),
-    Invalid(ReadError),
+    Shape(usize, Quad),
+    Invalid(usize, ReadError),
 }
 
 pub(super) struct Filled {
     pub builder: Builder,
-    /// How many facts were read for it, and the sum of their hashes.
+    /// One for each file.
+    pub parts: Vec<Part>,
+    /// The first fact.
+    pub sample: Quad,
+}
+
+/// The facts of one file in a batch.
+pub(super) struct Part {
+    pub file: usize,
+    /// How many facts were read, and the sum of their hashes.
     pub read: u64,
     pub hash: u128,
-    /// The first of them.
-    pub sample: Quad,
+    /// The size of the builder before them.
+    pub facts_before: usize,
 }
 
 /// A term of the open batch.
@@ -54,97 +73,130 @@ enum Meaning {
     New(Term),
 }
 
-struct Filler<'a> {
-    source: &'a Source,
-    shapes: Shapes,
+/// The batches so far.
+#[derive(Default)]
+struct Output {
     outcomes: Vec<Outcome>,
     open: Option<Filled>,
+}
+
+/// Adds one chunk to the batches.
+struct Filler<'a> {
+    source: &'a Source,
+    file: usize,
+    rules: Rules,
+    output: &'a mut Output,
     /// The words of the open batch. Graphs are apart, because the default graph has names that mean something else elsewhere.
     terms: HashMap<&'a str, Known>,
     graphs: HashMap<Option<&'a str>, Option<Known>>,
 }
 
-pub(super) fn batches(chunk: Chunk, source: &Source, shapes: Shapes) -> Vec<Outcome> {
+/// An error drops the open batch, but must not cost the files before its own. So those get a batch of their own then.
+pub(super) fn batches(mut pieces: Vec<Piece>, rules: Rules) -> Vec<Outcome> {
+    if pieces.first().map(|piece| piece.file) == pieces.last().map(|piece| piece.file) {
+        return fill(pieces, rules);
+    }
+    let outcomes = fill(pieces.clone(), rules);
+    let failed = outcomes.iter().find_map(|outcome| match outcome {
+        Outcome::Invalid(file, error) if !rules.skips_invalid || error.skipped.is_none() => Some(*file),
+        _ => None,
+    });
+    let Some(failed) = failed else { return outcomes };
+    let rest = pieces.split_off(pieces.partition_point(|piece| piece.file < failed));
+    [pieces, rest].into_iter().flat_map(|pieces| fill(pieces, rules)).collect()
+}
+
+fn fill(pieces: Vec<Piece>, rules: Rules) -> Vec<Outcome> {
+    let mut output = Output::default();
+    for Piece { file, content } in pieces {
+        match content {
+            Ok((chunk, source)) => add_chunk(chunk, &source, file, rules, &mut output),
+            Err(error) => output.outcomes.push(Outcome::Invalid(file, error)),
+        }
+    }
+    output.outcomes.extend(output.open.map(Outcome::Batch));
+    output.outcomes
+}
+
+fn add_chunk(chunk: Chunk, source: &Source, file: usize, rules: Rules, output: &mut Output) {
     match chunk {
         Chunk::Parsed(found) => {
-            let mut filler = Filler::new(source, shapes);
-            found.into_iter().for_each(|found| filler.add(found));
-            filler.finish()
+            let mut filler = Filler::new(source, file, rules, output);
+            found.into_iter().for_each(|found| filler.add(found.map(|quad| (quad, Vec::new()))));
         }
-        Chunk::Lines(mut lines) => {
-            let failure = lines.take_failure(source);
-            let mut filler = Filler::new(source, shapes);
-            filler.terms.reserve(RESERVED_FACTS / 2);
+        Chunk::Lines(lines) => {
+            let mut filler = Filler::new(source, file, rules, output);
+            filler.terms.reserve(lines.size().0 / 2);
             for line in lines.iter() {
                 if filler.add_plain(line).is_none() {
                     line.read(source, |found| filler.add(found));
                 }
             }
-            filler.outcomes.extend(failure.map(Outcome::Invalid));
-            filler.finish()
+            output.outcomes.extend(lines.failure(source).map(|error| Outcome::Invalid(file, error)));
         }
     }
 }
 
 impl<'a> Filler<'a> {
-    fn new(source: &'a Source, shapes: Shapes) -> Filler<'a> {
+    fn new(source: &'a Source, file: usize, rules: Rules, output: &'a mut Output) -> Filler<'a> {
         let (terms, graphs) = Default::default();
-        Filler { source, shapes, outcomes: Vec::new(), open: None, terms, graphs }
-    }
-
-    fn finish(mut self) -> Vec<Outcome> {
-        self.close();
-        self.outcomes
+        Filler { source, file, rules, output, terms, graphs }
     }
 
     fn close(&mut self) {
-        self.outcomes.extend(self.open.take().map(Outcome::Batch));
+        self.output.outcomes.extend(self.output.open.take().map(Outcome::Batch));
         self.terms.clear();
         self.graphs.clear();
     }
 
-    fn add(&mut self, found: Result<Quad, ReadError>) {
-        if let Err(error) = found.and_then(|quad| self.add_quad(quad)) {
-            self.outcomes.push(Outcome::Invalid(error));
+    /// Adds a fact after the links of its quoted triples. Only the fact counts for a [`Mark`](super::Mark), so that a line is one fact.
+    fn add(&mut self, found: Result<(Quad, Vec<Quad>), ReadError>) {
+        let added = found.and_then(|(quad, links)| {
+            links.into_iter().try_for_each(|link| self.add_quad(link, None))?;
+            let hash = hash_fact(quad.fact.each_ref().map(hash_term), quad.graph.as_ref().map(hash_term));
+            self.add_quad(quad, Some(hash))
+        });
+        if let Err(error) = added {
+            self.output.outcomes.push(Outcome::Invalid(self.file, error));
         }
     }
 
-    fn add_quad(&mut self, quad: Quad) -> Result<(), ReadError> {
+    fn add_quad(&mut self, quad: Quad, hash: Option<u128>) -> Result<(), ReadError> {
         let (source, bytes) = (self.source, Builder::bytes_of(&quad.fact, quad.graph.as_ref()));
         // The reader has checked that, but the new labels of blank nodes are longer.
         if source.sizes.is_exceeded(Size::FileFactBytes, bytes) {
             return Err(source.refuse(fact_too_large(&quad, bytes, &source.sizes)));
         }
         if self.is_apart(quad.graph.as_ref()) {
-            self.outcomes.push(Outcome::Shape(quad));
+            self.output.outcomes.push(Outcome::Shape(self.file, quad));
             return Ok(());
         }
         // A fact that fills a batch alone is a transaction of its own.
-        if self.open.as_ref().is_some_and(|open| open.builder.bytes() + bytes > BATCH_BYTES_MAX) {
+        if self.output.open.as_ref().is_some_and(|open| open.builder.bytes() + bytes > BATCH_BYTES_MAX) {
             self.close();
         }
 
-        let hash = hash_fact(quad.fact.each_ref().map(hash_term), quad.graph.as_ref().map(hash_term));
-        let open = self.open.get_or_insert_with(|| {
+        let open = self.output.open.get_or_insert_with(|| {
             let mut builder = Builder::new();
             builder.reserve(RESERVED_FACTS);
-            Filled { builder, read: 0, hash: 0, sample: quad.clone() }
+            Filled { builder, parts: Vec::new(), sample: quad.clone() }
         });
+        open.begin(self.file);
         // Readers return only valid facts, so this error is none of the file, and can't be skipped.
         let refused = |message| ReadError { skipped: None, ..source.refuse(message) };
         open.builder.insert(quad.fact, quad.graph).map_err(|error| refused(error.to_string()))?;
-        open.count(hash);
+        hash.into_iter().for_each(|hash| open.count(hash));
         Ok(())
     }
 
     fn is_apart(&self, graph: Option<&Term>) -> bool {
-        self.shapes == Shapes::Apart && matches!(graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH)
+        self.rules.diverts_shapes && matches!(graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH)
     }
 
     /// Adds the fact of a plain line to the open batch, as [`Filler::add_quad`] would. Changes nothing if it returns none.
     fn add_plain(&mut self, line: Line<'a>) -> Option<()> {
         let bytes = line.bytes() + self.source.graph.as_ref().map_or(0, Builder::bytes_of_term) + GROWTH_BYTES;
-        let fits = self.open.as_ref()?.builder.bytes() + bytes <= BATCH_BYTES_MAX;
+        let fits = self.output.open.as_ref()?.builder.bytes() + bytes <= BATCH_BYTES_MAX;
         if !fits || bytes > self.source.sizes.get(Size::FileFactBytes) {
             return None;
         }
@@ -155,7 +207,8 @@ impl<'a> Filler<'a> {
             None => (self.new_graph(g)?.map(Meaning::New), true),
         };
 
-        let open = self.open.as_mut()?;
+        let open = self.output.open.as_mut()?;
+        open.begin(self.file);
         let mut learn = |word, meaning| match meaning {
             Meaning::Known(known) => known,
             Meaning::New(term) => *self.terms.entry(word).or_insert(open.add_term(term)),
@@ -175,13 +228,13 @@ impl<'a> Filler<'a> {
         Some(())
     }
 
-    /// None if the word is invalid.
+    /// None if the word is invalid, or may be a quoted triple.
     #[inline]
     fn meaning(&self, word: &str) -> Option<Meaning> {
         if let Some(known) = self.terms.get(word) {
             return Some(Meaning::Known(*known));
         }
-        let mut term = plain::term(word)?;
+        let mut term = plain::term(word).filter(|term| !star::has_prefix(term))?;
         self.source.rename(&mut term).ok()?;
         Some(Meaning::New(term))
     }
@@ -201,9 +254,17 @@ impl Filled {
         Known { hash: hash_term(&term), number: self.builder.number_of(term) }
     }
 
+    /// Notes that the next fact is from this file.
+    fn begin(&mut self, file: usize) {
+        if self.parts.last().is_none_or(|part| part.file != file) {
+            self.parts.push(Part { file, read: 0, hash: 0, facts_before: self.builder.len() });
+        }
+    }
+
     fn count(&mut self, fact_hash: u128) {
-        self.read += 1;
-        self.hash = self.hash.wrapping_add(fact_hash);
+        let part = self.parts.last_mut().expect("the file has begun");
+        part.read += 1;
+        part.hash = part.hash.wrapping_add(fact_hash);
     }
 }
 

@@ -76,7 +76,8 @@ impl Allowance {
         self.state.is_cancelled.store(true, Relaxed);
     }
 
-    pub(super) fn is_cancelled(&self) -> bool {
+    /// Whether [`Allowance::cancel`] was called.
+    pub fn is_cancelled(&self) -> bool {
         self.state.is_cancelled.load(Relaxed)
     }
 

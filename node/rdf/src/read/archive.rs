@@ -3,8 +3,10 @@
 //! The `zip` library reads the directory. Its readers of members borrow the archive, but a parser must own its input. So this file
 //! finds the bytes of a member, and checks them.
 
-use super::BUFFER_BYTES;
+use super::{BUFFER_BYTES, Neighbours};
+use std::collections::HashMap;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 use zip::CompressionMethod;
@@ -64,7 +66,40 @@ fn too_much() -> io::Error {
     io::Error::new(io::ErrorKind::QuotaExceeded, message)
 }
 
+/// The members of an archive and of the archives in it, by their paths from its root.
+pub(super) struct Catalog {
+    /// Tells the archives of one process apart, which may have the same name.
+    number: u64,
+    members: Mutex<HashMap<PathBuf, Member>>,
+}
+
+impl Default for Catalog {
+    fn default() -> Catalog {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        Catalog { number: NEXT.fetch_add(1, Relaxed), members: Mutex::default() }
+    }
+}
+
+impl Catalog {
+    pub fn name(&self) -> String {
+        self.number.to_string()
+    }
+
+    pub fn add<'m>(&self, members: impl Iterator<Item = (&'m str, &'m Member)>) {
+        let mut known = self.members.lock().unwrap_or_else(PoisonError::into_inner);
+        known.extend(members.map(|(path, member)| (path.into(), member.clone())));
+    }
+}
+
+impl Neighbours for Catalog {
+    fn open(&self, path: &Path) -> Option<io::Result<Box<dyn Read + Send>>> {
+        let member = self.members.lock().unwrap_or_else(PoisonError::into_inner).get(path)?.clone();
+        Some(member.open().map(|content| Box::new(content) as Box<dyn Read + Send>))
+    }
+}
+
 /// A file in an archive.
+#[derive(Clone)]
 pub(super) struct Member {
     /// Its path, with `/` between folders.
     pub name: String,

@@ -7,10 +7,11 @@
 //! and all of them count against the [`Budget`].
 
 use super::budget::{Budget, Excess, FACT_BYTES};
+use super::nesting::depth_of;
 use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, fact_too_large};
 use crate::binary::{MAGIC, record, value};
 use crate::convert::beginning;
-use crate::label;
+use crate::{label, star};
 use beam_wire::command::Builder;
 use beam_wire::env::Size;
 use beam_wire::term::{DEPTH_MAX, Term, TermError, XSD_STRING};
@@ -91,11 +92,10 @@ impl<R: BufRead + Send> Parser for Binary<R> {
             let placed = |message: String| format!("binary RDF at byte {offset}: {message}");
             if let Some(quad) = self.record().map_err(|fault| Invalid::fatal(None, placed(fault.to_string())))? {
                 found_bytes += FACT_BYTES + self.record_bytes;
-                let checked =
-                    quad.fact.iter().chain(&quad.graph).try_for_each(|term| self.budget.odd_terms.check(term));
-                let skippable =
-                    |message| Invalid { place: None, message: placed(message), skipped: Some(String::new()) };
-                found.push(checked.map(|()| quad).map_err(skippable));
+                let mut repairs = Vec::new();
+                let admitted = self.admit(quad, &mut repairs);
+                found.extend(repairs.into_iter().map(|repair| Err(Invalid::repaired(None, placed(repair)))));
+                found.push(admitted.map_err(|message| Invalid::skippable(None, placed(message))));
             }
         }
         Ok((!found.is_empty()).then_some(found))
@@ -115,6 +115,12 @@ impl<R: BufRead> Binary<R> {
             budget,
             progress,
         }
+    }
+
+    /// Checks the terms of a fact. This format is RDF-star, so its triples become reifiers, unless `rdf:reifies` shows RDF 1.2.
+    fn admit(&self, mut quad: Quad, repairs: &mut Vec<String>) -> Result<Quad, String> {
+        quad.fact.iter_mut().chain(&mut quad.graph).try_for_each(|term| self.budget.odd_terms.admit(term, repairs))?;
+        star::replace_quoted(&mut quad.fact).map(|()| quad)
     }
 
     /// Reads the header or one record. Returns its fact, if it is a statement.
@@ -184,7 +190,9 @@ impl<R: BufRead> Binary<R> {
     /// `depth` is the number of triple terms that may still be nested.
     fn triple(&mut self, version: Version, depth: usize) -> Result<[Term; 3], Fault> {
         let subject = self.term(version, depth)?;
-        subject.can_be_subject()?;
+        if !matches!(subject, Term::Triple(_)) {
+            subject.can_be_subject()?;
+        }
         let predicate = self.term(version, depth)?;
         predicate.can_be_predicate()?;
         Ok([subject, predicate, self.term(version, depth)?])
@@ -308,14 +316,6 @@ impl<R: BufRead> Binary<R> {
             _ => self.budget.spend(bytes),
         };
         spent.or_else(|excess| malformed(self.budget.refuse(excess, "record")))
-    }
-}
-
-/// The number of triple terms that are nested in a term, with itself.
-fn depth_of(term: &Term) -> usize {
-    match term {
-        Term::Triple(parts) => 1 + depth_of(&parts[2]),
-        _ => 0,
     }
 }
 

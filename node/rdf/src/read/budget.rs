@@ -1,7 +1,7 @@
 //! Bounds the memory and the work of parsing, which the size of a text does not: each short name may stand for a long IRI.
 //!
-//! The libraries allocate without asking. So each format estimates the [`Cost`] of a part from its text before a library sees it,
-//! and [`Facts`] counts what comes out. Work is counted in steps: one step is about the time to copy or check one byte. A text earns
+//! The library for Turtle allocates without asking. So the [`Cost`] of a part is estimated from its text before the library sees it,
+//! and [`Facts`] counts what comes out. The other parsers count as they go. Work is counted in steps: one step is about the time to copy or check one byte. A text earns
 //! steps with each of its bytes, so parsing takes linear time, or is refused.
 
 use super::{Allowance, OddTerms, Options, Quad};
@@ -31,13 +31,6 @@ pub(super) struct Cost {
     /// The most that is held at once, in bytes.
     pub memory: usize,
     pub steps: usize,
-}
-
-impl std::ops::AddAssign for Cost {
-    fn add_assign(&mut self, other: Cost) {
-        self.memory = self.memory.saturating_add(other.memory);
-        self.steps = self.steps.saturating_add(other.steps);
-    }
 }
 
 /// Why parsing must not go on.

@@ -4,7 +4,7 @@
 //! can be skipped.
 
 use super::statements::Statements;
-use super::{Format, lines};
+use super::{Format, OddTerms, lines};
 use beam_wire::env::Sizes;
 use oxrdfio::{RdfFormat, RdfParser};
 
@@ -102,6 +102,12 @@ impl Content {
                 return Content::Rdf(Format::NTriples);
             }
         }
+        if statement_lines(start)
+            .take(LINES_MAX)
+            .any(|line| line.starts_with("<<") && graph_of_line(line) == Some(true))
+        {
+            return Content::Rdf(Format::NQuads);
+        }
         if is_directive(first) || begins_with_node(first) {
             return Content::Rdf(if has_graphs(start) { Format::TriG } else { Format::Turtle });
         }
@@ -156,8 +162,22 @@ fn graph_of_line(line: &str) -> Option<bool> {
     if let Some(quad) = super::plain::words(line, true).and_then(super::plain::Words::into_quad) {
         return Some(quad.graph.is_some());
     }
+    if lines::has_quoted_triple(line) {
+        // Without a graph, the line is Turtle of RDF 1.2, too.
+        let quad = lines::parse_star(&mut &*line, RdfFormat::NQuads, OddTerms::Keep, &mut Vec::new()).ok()?;
+        return quad.graph.map(|_| true);
+    }
     let quads = lines::parse_line(&RdfParser::from_format(RdfFormat::NQuads), line.as_bytes(), &Sizes::default());
     Some(quads.ok()?.first()?.graph.is_some())
+}
+
+/// Whether the beginning of a text of Turtle declares a version, which only RDF 1.2 does.
+pub(super) fn declares_version(head: &[u8]) -> bool {
+    let is_version = |word: &str| word == "@version" || word.eq_ignore_ascii_case("version");
+    let text = String::from_utf8_lossy(head);
+    let mut prologue =
+        statement_lines(&text).map(|line| (line, line.split([' ', '\t', '"', '\'']).next().unwrap_or_default()));
+    prologue.find(|(line, word)| is_version(word) || !is_directive(line)).is_some_and(|(_, word)| is_version(word))
 }
 
 fn begins_with_directive(head: &[u8]) -> bool {
@@ -176,7 +196,7 @@ fn begins_with_node(line: &str) -> bool {
     let iri = line.strip_prefix('<').and_then(|rest| rest.split_once('>')).map(|(iri, _)| iri);
     let goes_on = line.ends_with(['.', ';', ',', '{', '}']);
     let is_iri = iri.is_some_and(|iri| !iri.contains(char::is_whitespace) && (goes_on || iri.contains("://")));
-    is_iri || line.starts_with("_:") || (goes_on && line.starts_with("[] "))
+    is_iri || line.starts_with("_:") || (goes_on && (line.starts_with("[] ") || line.starts_with("<<")))
 }
 
 /// Whether the first brace opens a graph of TriG, and not a formula of N3.

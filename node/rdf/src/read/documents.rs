@@ -1,6 +1,6 @@
 //! Finds the documents of a file: itself, or the members of its archives. Each gets the parser for its format.
 
-use super::archive::{self, Limits, Member, Seekable};
+use super::archive::{self, Catalog, Limits, Member, Seekable};
 use super::binary::{self, Binary};
 use super::budget::Budget;
 use super::compression::{self, MAGIC_BYTES, peek, peek_until_error};
@@ -25,6 +25,9 @@ const SPOOLED_BYTES_MAX: usize = 1 << 20;
 
 /// What must be readable of a text to recognise its format.
 const HEAD_BYTES_MIN: u64 = 1024;
+
+/// The declaration of a version counts only this near to the beginning of a text.
+const VERSION_BYTES_MAX: u64 = 16 << 10;
 
 /// Members with these extensions are no data, although their text may begin like it.
 const NO_DATA: [&str; 12] = ["md", "rst", "html", "htm", "pdf", "rq", "ru", "sparql", "shex", "xsl", "xslt", "svg"];
@@ -61,6 +64,8 @@ pub(super) struct Documents {
     progress: Progress,
     /// The members that are not read yet, the next one last.
     waiting: Vec<(Place, Member)>,
+    /// All members so far, among which a document may find its context.
+    catalog: Arc<Catalog>,
     /// None until an archive is found.
     limits: Option<Limits>,
     /// The bytes that have come out of archives.
@@ -109,6 +114,7 @@ impl Documents {
             labels,
             progress,
             waiting: Vec::new(),
+            catalog: Arc::default(),
             limits: None,
             expanded: Arc::default(),
             spooled: 0,
@@ -216,7 +222,9 @@ impl Documents {
     fn enter(&mut self, archive: Box<dyn Seekable>, place: &Place) -> io::Result<Unpacked> {
         let members = archive::members(archive, self.limits.as_mut().expect("the first archive has set them"))?;
         let placed = |member: Member| (Place { member: format!("{}/{}", place.member, member.name), ..*place }, member);
-        self.waiting.extend(members.into_iter().rev().map(placed));
+        let members = Vec::from_iter(members.into_iter().rev().map(placed));
+        self.catalog.add(members.iter().map(|(place, member)| (place.member.as_str(), member)));
+        self.waiting.extend(members);
         Ok(Unpacked::Archive)
     }
 
@@ -231,7 +239,7 @@ impl Documents {
         if binary::is_binary(&first) {
             return Ok(self.binary_document(text));
         }
-        let named = self.options.expected.or_else(|| Format::of_path(Path::new(&self.file)));
+        let named = self.options.expected.or_else(|| Format::of_input(Path::new(&self.file)));
         let (head, text) = self.head(text).map_err(|error| self.failed(&place, &error))?;
         let format = content::choose(&head, named, &extension(&self.file));
         let format = format.map_err(|refusal| {
@@ -246,26 +254,40 @@ impl Documents {
         let Documents { options, allowance, progress, .. } = self;
         let bytes = BufReader::new(allowance.until_cancelled(allowance.limit(bytes)));
         let budget = Budget::new(allowance.clone(), options);
-        let source = Source {
-            is_n3: false,
-            file: self.file.clone(),
-            graph: options.graph.clone().filter(|_| !options.keeps_default_graph),
-            lacks_base: false,
-            encoding_example: "",
-            labels: self.labels.clone(),
-            member: self.taken,
-            sizes: options.sizes.clone(),
-            odd_terms: options.odd_terms,
-        };
+        let graph = options.graph.clone().filter(|_| !options.keeps_default_graph);
+        let source = Source { graph, ..self.source(self.file.clone()) };
         let parser = Box::new(Binary::new(bytes, budget, progress.clone()));
         Document { source: Arc::new(source), parser, directory: None }
+    }
+
+    /// The source of the document that was taken last, as far as it does not depend on the format.
+    fn source(&self, file: String) -> Source {
+        let Options { sizes, odd_terms, repairs, is_for_deleting, .. } = &self.options;
+        Source {
+            file,
+            graph: None,
+            lacks_base: false,
+            encoding_example: if self.is_body() {
+                "with the option encoding=windows-1252"
+            } else {
+                "--encoding windows-1252"
+            },
+            is_n3: false,
+            labels: self.labels.clone(),
+            member: self.taken,
+            sizes: sizes.clone(),
+            odd_terms: *odd_terms,
+            repairs: repairs.clone(),
+            is_rdf_star: false,
+            is_for_deleting: *is_for_deleting,
+        }
     }
 
     /// The document of a member. None for an archive, and for a file that is no RDF.
     fn member(&mut self, place: &Place, member: &Member) -> Result<Option<Document>, ReadError> {
         let (name, extension) = (self.name(place), extension(&member.name));
         // Most files that end in `.xml` are no RDF, such as the catalog beside an ontology.
-        let named = Format::of_path(Path::new(&member.name)).filter(|_| extension != "xml");
+        let named = Format::of_input(Path::new(&member.name)).filter(|_| extension != "xml");
         if NO_DATA.contains(&extension.as_str()) {
             self.progress.found_other_member(name);
             return Ok(None);
@@ -309,14 +331,20 @@ impl Documents {
         evidence: Evidence,
     ) -> Result<Document, ReadError> {
         let Documents { options, allowance, progress, .. } = self;
-        let (name, sizes) = (self.name(place), options.sizes.clone());
+        let name = self.name(place);
         if options.keeps_labels && format == Format::RdfXml {
             let message = "RDF/XML changes the labels of blank nodes: export another format for --blank-nodes";
             return Err(failure(&name, message.into()));
         }
         let text = BufReader::new(allowance.until_cancelled(allowance.limit(text)));
         let text = encoding::decoded(text, options.encoding, format == Format::RdfXml);
-        let text = text.map_err(|error| self.failed(place, &error))?;
+        let mut text = text.map_err(|error| self.failed(place, &error))?;
+        let mut may_be_star = matches!(format, Format::Turtle | Format::TriG);
+        if may_be_star {
+            let (head, whole) = peek_until_error(text, VERSION_BYTES_MAX);
+            (may_be_star, text) = (!content::declares_version(&head), Box::new(whole));
+        }
+        let is_rdf_star = may_be_star && (options.is_rdf_star || Format::of_star_path(Path::new(&name)).is_some());
 
         let is_named_dataset = matches!(format, Format::NQuads | Format::TriG);
         let graph = options.graph.clone().filter(|_| !(is_named_dataset && options.keeps_default_graph));
@@ -324,9 +352,9 @@ impl Documents {
         let path = path.map(|path| PathBuf::from_iter(path.components()));
         let url = |path: &Path| Url::from_file_path(path).ok().map(String::from);
         let base = options.base.clone().or_else(|| path.as_deref().and_then(url));
-        let parse =
-            |base| Iri::parse(base).map_err(|error| failure(&name, format!("the base IRI is invalid: {error}")));
-        let base_iri = base.clone().map(parse).transpose()?;
+        if let Some(Err(error)) = base.as_deref().map(Iri::parse) {
+            return Err(failure(&name, format!("the base IRI is invalid: {error}")));
+        }
         let directory = self.path.as_deref().and_then(Path::parent);
         let may_be_relative = !matches!(format, Format::NTriples | Format::NQuads);
         let lacks_base = base.is_none() && may_be_relative;
@@ -336,34 +364,32 @@ impl Documents {
             (Format::NTriples, Evidence::Name) => Box::new(Lines::new(RdfFormat::NTriples, text, options)),
             // An export may have many triples before its first quad.
             (Format::NTriples | Format::NQuads, _) => Box::new(Lines::new(RdfFormat::NQuads, text, options)),
-            (Format::Turtle, _) => Box::new(turtle::Turtle::new(false, base, text, budget, progress.clone())),
-            (Format::TriG, _) => Box::new(turtle::Turtle::new(true, base, text, budget, progress.clone())),
+            (Format::Turtle | Format::TriG, _) => {
+                let (has_graphs, warns) = (format == Format::TriG, may_be_star && !is_rdf_star);
+                Box::new(turtle::Turtle::new(has_graphs, warns, base, text, budget, progress.clone()))
+            }
             (Format::RdfXml, _) => Box::new(xml::Xml::new(base, text, budget, progress.clone())),
             (Format::JsonLd, _) => {
-                let sources = jsonld::Sources {
-                    directory: directory.filter(|_| place.member.is_empty()).map(Path::to_owned),
-                    copies: options.contexts.clone(),
-                    is_body: self.is_body(),
-                    sizes: sizes.clone(),
-                };
-                Box::new(jsonld::JsonLd::new(base_iri, sources, text, budget, progress.clone()))
+                let sources = self.contexts(place, base.as_deref(), &budget);
+                Box::new(jsonld::JsonLd::new(sources, text, budget, progress.clone()))
             }
         };
-        let encoding_example =
-            if self.is_body() { "with `; charset=windows-1252` in Content-Type" } else { "--encoding windows-1252" };
-        let source = Source {
-            is_n3: format == Format::Turtle && extension(&name) == "n3",
-            file: name,
-            graph,
-            lacks_base,
-            encoding_example,
-            labels: self.labels.clone(),
-            member: self.taken,
-            sizes,
-            odd_terms: options.odd_terms,
-        };
+        let is_n3 = format == Format::Turtle && extension(&name) == "n3";
+        let source = Source { graph, lacks_base, is_n3, is_rdf_star, ..self.source(name) };
         let directory = directory.filter(|_| options.base.is_none() && may_be_relative).and_then(url);
         Ok(Document { source: Arc::new(source), parser, directory })
+    }
+
+    /// Where a document of JSON-LD finds its contexts.
+    fn contexts(&self, place: &Place, base: Option<&str>, budget: &Budget) -> jsonld::Sources {
+        let sources = jsonld::Sources::new(&self.options, base, &self.file, budget);
+        match &self.path {
+            _ if !place.member.is_empty() => {
+                sources.among(self.catalog.name(), self.catalog.clone(), Path::new(&place.member))
+            }
+            Some(path) => sources.of_file(path),
+            None => sources,
+        }
     }
 
     fn is_body(&self) -> bool {
@@ -372,7 +398,7 @@ impl Documents {
 
     fn how_to_name(&self) -> String {
         match self.is_body() {
-            true => "give it the extension or the media type of its format".into(),
+            true => "give it the extension or the media type of its format, or add the option format".into(),
             false => format!("add --format ({})", Format::NAMES.join(", ")),
         }
     }

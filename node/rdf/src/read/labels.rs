@@ -94,3 +94,10 @@ impl Labels {
         Ok(*self.number.0.get_or_init(|| u64::from_be_bytes(bytes)))
     }
 }
+
+/// The blank node for a label of a format that allows any text. A label that is empty, or looks like the number of an unnamed node,
+/// gets a dot in front.
+pub(super) fn written_blank(label: &str) -> Term {
+    let is_odd = label.is_empty() || label.starts_with(['-', '.']);
+    Term::Blank(if is_odd { format!(".{label}") } else { label.to_owned() })
+}

@@ -1,9 +1,12 @@
 //! N-Triples and N-Quads: one fact per line, so an invalid line never affects others.
 
-use super::odd_terms::{ADVICE, OddTerms};
+use super::odd_terms::{ADVICE, LONE_SURROGATES, OddTerms, READ_LENIENTLY};
 use super::text::{Place, Text};
 use super::{CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, Options, PART_BYTES, Parser, Quad, ReadError, Source};
-use super::{check, nesting, plain, too_large};
+use super::{admit, check, check_size, nesting, plain, too_large};
+use crate::repair::without_lone_surrogates;
+use crate::{convert, star};
+use beam_wire::Term;
 use beam_wire::env::{Size, Sizes};
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
@@ -23,8 +26,11 @@ pub(super) struct Lines {
 }
 
 /// Complete lines, cut from their file.
+#[derive(Clone)]
 pub(crate) struct SomeLines {
     text: Vec<u8>,
+    /// The lines that are neither empty nor comments.
+    facts: usize,
     /// The number of the first one.
     first: u64,
     format: RdfFormat,
@@ -49,9 +55,8 @@ impl Lines {
     /// The next lines, of which up to so many may have a fact; none at the end.
     pub(super) fn cut(&mut self, facts_max: usize) -> Option<SomeLines> {
         let text = Vec::with_capacity(CHUNK_BYTES.min(self.cut_bytes + self.cut_bytes / 4));
-        let mut cut = SomeLines { text, first: self.text.place().line, format: self.format, failure: None };
-        let mut facts = 0;
-        while facts < facts_max && cut.text.len() < CHUNK_BYTES {
+        let mut cut = SomeLines { text, facts: 0, first: self.text.place().line, format: self.format, failure: None };
+        while cut.facts < facts_max && cut.text.len() < CHUNK_BYTES {
             match self.complete() {
                 Ok(true) => {}
                 Ok(false) => break,
@@ -60,8 +65,8 @@ impl Lines {
             let (complete, mut end) = (&self.text.bytes()[..self.complete_bytes], 0);
             for line in split(complete) {
                 end += line.len();
-                facts += usize::from(!matches!(line.trim_ascii_start(), [] | [b'#', ..]));
-                if facts == facts_max {
+                cut.facts += usize::from(!matches!(line.trim_ascii_start(), [] | [b'#', ..]));
+                if cut.facts == facts_max {
                     break;
                 }
             }
@@ -133,9 +138,14 @@ impl SomeLines {
         numbered(&self.text, self.first, self.format)
     }
 
-    /// Takes the error that follows the lines.
-    pub fn take_failure(&mut self, source: &Source) -> Option<ReadError> {
-        self.failure.take().map(|invalid| source.error(*invalid))
+    /// See [`super::Chunk::size`].
+    pub fn size(&self) -> (usize, usize) {
+        (self.facts, self.text.len())
+    }
+
+    /// The error that follows the lines.
+    pub fn failure(&self, source: &Source) -> Option<ReadError> {
+        self.failure.clone().map(|invalid| source.error(*invalid))
     }
 }
 
@@ -150,10 +160,11 @@ impl<'t> Line<'t> {
         plain::words(short, self.format.supports_datasets())
     }
 
-    /// Calls `each` with its fact as the database gets it, or with its error.
-    pub fn read(self, source: &Source, mut each: impl FnMut(Result<Quad, ReadError>)) {
-        self.parse(&source.sizes, source.odd_terms, |found| {
-            each(found.map_err(|invalid| source.error(invalid)).and_then(|quad| source.place(quad)));
+    /// Calls `each` with its fact as the database gets it and the links of its quoted triples, or with its error.
+    pub fn read(self, source: &Source, mut each: impl FnMut(Result<(Quad, Vec<Quad>), ReadError>)) {
+        self.parse(&source.sizes, source.odd_terms, |found| match found {
+            Ok(quad) => each(source.place(quad)),
+            Err(invalid) => source.report(invalid).unwrap_or_else(|error| each(Err(error))),
         });
     }
 
@@ -163,19 +174,111 @@ impl<'t> Line<'t> {
         }
         // Joined files have byte-order marks within.
         let line = self.text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(self.text);
-        let parser = RdfParser::from_format(self.format);
-        let parsed = parse_line(&parser, line, sizes).or_else(|(column, message)| {
-            match (parse_line(&parser.lenient(), line, sizes), odd_terms) {
-                (Ok(quads), OddTerms::Keep) => Ok(quads),
-                (Ok(_), OddTerms::Refuse) => Err((column, message + ADVICE)),
-                (Err(_), _) => Err((column, message)),
+        let place = |column| Place { line: self.number, column };
+        let (column, message) = match parse_line(&RdfParser::from_format(self.format), line, sizes) {
+            Ok(quads) => return quads.into_iter().for_each(|quad| each(Ok(quad))),
+            Err(error) => error,
+        };
+
+        let mut repairs = Vec::new();
+        let mut lenient = |odd_terms| parse_leniently(line, self.format, odd_terms, sizes, &mut repairs);
+        let (column, message) = match (lenient(odd_terms), odd_terms) {
+            (Ok(quads), OddTerms::Keep | OddTerms::Repair) | (Ok(quads @ Parsed::Star(_)), _) => {
+                repairs.into_iter().for_each(|repair| each(Err(Invalid::repaired(Some(place(column)), repair))));
+                return quads.into_quads().into_iter().for_each(|quad| each(Ok(quad)));
             }
-        });
-        match parsed {
-            Ok(quads) => quads.into_iter().for_each(|quad| each(Ok(quad))),
-            Err((column, message)) => each(Err(Invalid::part(Place { line: self.number, column }, message, line))),
+            (Err(Some(in_star)), _) => in_star,
+            (_, OddTerms::Refuse) if lenient(OddTerms::Repair).is_ok() => (column, message + ADVICE),
+            _ => (column, message),
+        };
+        each(Err(Invalid::part(place(column), message, line)));
+    }
+}
+
+/// What a line has that the strict parser refuses.
+enum Parsed {
+    Odd(Vec<Quad>),
+    Star(Quad),
+}
+
+impl Parsed {
+    fn into_quads(self) -> Vec<Quad> {
+        match self {
+            Parsed::Odd(quads) => quads,
+            Parsed::Star(quad) => vec![quad],
         }
     }
+}
+
+/// The error has a column and a message only for a line of RDF-star. For any other, that of the strict parser is the better one.
+fn parse_leniently(
+    line: &[u8],
+    format: RdfFormat,
+    odd_terms: OddTerms,
+    sizes: &Sizes,
+    repairs: &mut Vec<String>,
+) -> Result<Parsed, Option<(u64, String)>> {
+    let text = if odd_terms == OddTerms::Repair { without_lone_surrogates(line) } else { line.into() };
+    if *text != *line {
+        repairs.push(LONE_SURROGATES.into());
+    }
+    if let Some(text) = str::from_utf8(&text).ok().filter(|text| has_quoted_triple(text)) {
+        let mut rest = text;
+        let quad = parse_star(&mut rest, format, odd_terms, repairs).and_then(|quad| check_size(quad, sizes));
+        let column = text[..text.len() - rest.len()].chars().count() as u64 + 1;
+        return quad.map(Parsed::Star).map_err(|message| Some((column, message)));
+    }
+    if nesting::is_deep(&text) {
+        return Err(None);
+    }
+
+    let parser = RdfParser::from_format(format).lenient().for_slice(&*text);
+    let quads =
+        parser.map(|quad| admit(quad.ok()?, odd_terms, sizes, repairs).ok()).collect::<Option<_>>().ok_or(None)?;
+    if repairs.is_empty() {
+        repairs.extend((odd_terms == OddTerms::Repair).then(|| READ_LENIENTLY.into()));
+    }
+    Ok(Parsed::Odd(quads))
+}
+
+/// Whether `<<` without a parenthesis stands before the first string of a line. A quoted triple cannot follow a string.
+pub(super) fn has_quoted_triple(line: &str) -> bool {
+    let before_strings = line.split('"').next().unwrap_or_default();
+    before_strings.split("<<").skip(1).any(|after| !after.starts_with('('))
+}
+
+/// Reads a line of N-Triples-star or N-Quads-star. Its quoted triples become reifiers. After an error, the text begins with its cause.
+pub(super) fn parse_star(
+    rest: &mut &str,
+    format: RdfFormat,
+    odd_terms: OddTerms,
+    repairs: &mut Vec<String>,
+) -> Result<Quad, String> {
+    let mut term = |rest: &mut &str| {
+        let (before, mut term) = (rest.trim_start(), star::take_term(rest)?);
+        odd_terms.admit(&mut term, repairs).inspect_err(|_| *rest = before)?;
+        if let Term::Triple(triple) = &term { star::reifier(triple) } else { Ok(term) }
+    };
+    let fact = [term(rest)?, term(rest)?, term(rest)?];
+    let has_graph = format.supports_datasets() && !rest.trim_start().starts_with('.');
+    let graph = has_graph.then(|| term(rest)).transpose()?;
+
+    *rest = rest.trim_start();
+    let after = rest.strip_prefix('.').map(str::trim).filter(|after| after.is_empty() || after.starts_with('#'));
+    after.ok_or("the `.` that ends the line is expected here")?;
+    let places =
+        fact[0].can_be_subject().and(fact[1].can_be_predicate()).and(graph.iter().try_for_each(Term::can_be_graph));
+    places.map(|()| Quad { fact, graph }).map_err(|error| error.to_string())
+}
+
+/// The IRI or the literal with this text. It may be odd.
+pub(crate) fn parse_term(word: &str) -> Option<Term> {
+    let line = format!("<x:> <x:> {word} .\n");
+    let plain = plain::words(&line, false).and_then(|words| plain::term(words.fact[2]));
+    plain.or_else(|| {
+        let quad = RdfParser::from_format(RdfFormat::NTriples).lenient().for_slice(&line).next()?.ok()?;
+        convert::from_oxrdf(quad.object).ok()
+    })
 }
 
 fn numbered(text: &[u8], first: u64, format: RdfFormat) -> impl Iterator<Item = Line<'_>> {

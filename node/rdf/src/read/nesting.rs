@@ -2,7 +2,7 @@
 //! aborts the process). In a line of N-Triples it sees only bytes, so it also counts brackets in strings. That is why its limit is far
 //! above that of terms, and the count restarts after each full stop.
 
-use beam_wire::term::DEPTH_MAX;
+use beam_wire::term::{DEPTH_MAX, Term};
 
 /// Safe for the parser, and more than strings contain by chance before a full stop.
 const OPEN_MAX: usize = 1000;
@@ -26,6 +26,14 @@ pub(super) fn is_deep(text: &[u8]) -> bool {
         }
     }
     false
+}
+
+/// The number of triple terms that are nested in a term, with itself.
+pub(super) fn depth_of(term: &Term) -> usize {
+    match term {
+        Term::Triple(parts) => 1 + depth_of(&parts[0]).max(depth_of(&parts[2])),
+        _ => 0,
+    }
 }
 
 /// The message for such a text.

@@ -23,6 +23,7 @@ pub use tokens::Mark;
 
 use super::{Allowance, Encoding, Quad, ReadError, compression, encoding, fact_too_large, failure};
 use crate::format::Compression;
+use crate::star;
 use beam_wire::Term;
 use beam_wire::command::Builder;
 use beam_wire::env::Size;
@@ -396,8 +397,19 @@ impl PatchReader {
             }
             change => change?,
         };
-        if let Err(message) = self.check(&change) {
+        let mut repairs = Vec::new();
+        let own = match self.checks.changes(change, &mut repairs) {
+            Ok(own) => own,
+            Err(message) => return self.skip(message),
+        };
+        if let Err(message) = own.iter().try_for_each(|change| self.check_size(change)) {
             return self.skip(message);
+        }
+        for repair in repairs {
+            self.checks
+                .repairs
+                .report(self.error(self.row_line, repair))
+                .map_err(|error| Stop::Unreadable(error.message))?;
         }
 
         if changes.totals().bytes > self.allowance.bytes_max().saturating_mul(EXPANSION_MAX) {
@@ -406,21 +418,23 @@ impl PatchReader {
                 "with all names written out, the rows exceed {EXPANSION_MAX} times the limit of the body: split it"
             )));
         }
-        changes.add(&change).map_err(|error| Stop::Unreadable(error.to_string()))
+        own.iter().try_for_each(|change| changes.add(change)).map_err(|error| Stop::Unreadable(error.to_string()))
     }
 
     fn terms(&mut self, code: Code) -> Result<FactChange, Stop> {
         let mut term = || self.tokens.term(&self.prefixes);
-        let fact = [term()?, term()?, term()?];
+        let [subject, predicate] = [term()?, term()?];
+        let object = match star::is_reifies(&predicate) {
+            true => self.tokens.reified(&self.prefixes)?,
+            false => self.tokens.term(&self.prefixes)?,
+        };
+        let fact = [subject, predicate, object];
         let graph = self.graph_of_row()?;
         self.tokens.expect(".")?;
         Ok(FactChange { inserted: code == Code::Add, fact, graph })
     }
 
-    fn check(&self, change: &FactChange) -> Result<(), String> {
-        self.checks.check(change)?;
-
-        let FactChange { fact, graph, .. } = change;
+    fn check_size(&self, FactChange { fact, graph, .. }: &FactChange) -> Result<(), String> {
         let bytes = Builder::bytes_of(fact, graph.as_ref());
         if self.tokens.sizes.is_exceeded(Size::FileFactBytes, bytes) {
             return Err(fact_too_large(&Quad { fact: fact.clone(), graph: graph.clone() }, bytes, &self.tokens.sizes));

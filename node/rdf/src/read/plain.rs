@@ -69,7 +69,7 @@ fn literal_bytes(text: &[u8]) -> Option<usize> {
 }
 
 /// The length of a string with both its quotes.
-fn quoted_bytes(text: &[u8]) -> Option<usize> {
+pub(crate) fn quoted_bytes(text: &[u8]) -> Option<usize> {
     let mut at = 1;
     loop {
         at += memchr2(b'"', b'\\', text.get(at..)?)?;

@@ -9,9 +9,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The prefixes that are kept of one file. Large ontologies declare up to a hundred.
 const PREFIXES_MAX: usize = 256;
 /// The name and the namespace of a prefix that is kept, together.
-pub(super) const PREFIX_BYTES_MAX: usize = 512;
+const PREFIX_BYTES_MAX: usize = 512;
 /// Enough for a warning.
 const UNDEFINED_KEYS_MAX: usize = 10;
+/// Enough to say what is wrong with a file.
+const WARNINGS_MAX: usize = 10;
 /// Enough for a note.
 const OTHER_MEMBERS_MAX: usize = 10;
 
@@ -36,6 +38,7 @@ struct Inner {
     is_no_rdf: AtomicBool,
     prefixes: Mutex<BTreeMap<String, String>>,
     undefined_keys: Mutex<BTreeSet<String>>,
+    warnings: Mutex<BTreeSet<String>>,
     other_members: Mutex<OtherMembers>,
 }
 
@@ -58,6 +61,11 @@ impl Progress {
     /// The first 10 keys of a JSON-LD document that were ignored, because no context defines them.
     pub fn ignored_keys(&self) -> Vec<String> {
         locked(&self.0.undefined_keys).iter().cloned().collect()
+    }
+
+    /// The first 10 things that were read as the standards say, but perhaps not as the author has meant them.
+    pub fn warnings(&self) -> Vec<String> {
+        locked(&self.0.warnings).iter().cloned().collect()
     }
 
     /// Whether the file is a JSON-LD context for other files. It has no facts, and does not stand for an empty graph.
@@ -99,6 +107,13 @@ impl Progress {
         let mut keys = locked(&self.0.undefined_keys);
         if keys.len() < UNDEFINED_KEYS_MAX && !keys.contains(key) {
             keys.insert(key.to_owned());
+        }
+    }
+
+    pub(super) fn warn(&self, message: String) {
+        let mut warnings = locked(&self.0.warnings);
+        if warnings.len() < WARNINGS_MAX {
+            warnings.insert(message);
         }
     }
 

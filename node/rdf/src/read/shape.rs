@@ -69,6 +69,8 @@ pub(super) struct Shape {
     longest_name_bytes: usize,
     /// The longest message about one name, without its namespace.
     message_bytes: usize,
+    has_reified_triples: bool,
+    has_dot_segments: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -91,6 +93,7 @@ impl Depth {
 impl Shape {
     /// Notes the token that `rest` begins with, if it is a bracket.
     pub(super) fn bracket(&mut self, rest: &[u8]) {
+        self.has_reified_triples |= rest.starts_with(b"<<") && !rest.starts_with(b"<<(");
         match rest {
             // `(` and `>>` follow as tokens of their own, and count as brackets.
             [b'<', b'<', b'(', ..] => self.triple_terms.open(),
@@ -106,6 +109,7 @@ impl Shape {
         let bytes = iri.len();
         let is_absolute = || iri.iter().skip(1).find(|c| !c.is_ascii_alphabetic()) == Some(&b':');
         self.iris += 1;
+        self.has_dot_segments |= may_keep_dot_segments(purpose, iri);
         match purpose {
             Purpose::Term => {}
             Purpose::Base if is_absolute() => self.longest_base_bytes = self.longest_base_bytes.max(bytes),
@@ -140,6 +144,16 @@ impl Shape {
         }
     }
 
+    /// Whether the text has `<< … >>`.
+    pub(super) fn has_reified_triples(&self) -> bool {
+        self.has_reified_triples
+    }
+
+    /// See [`may_keep_dot_segments`].
+    pub(super) fn has_dot_segments(&self) -> bool {
+        self.has_dot_segments
+    }
+
     /// How deep triple terms are nested.
     pub(super) fn triple_depth(&self) -> usize {
         self.triple_terms.deepest
@@ -160,4 +174,9 @@ impl Shape {
         let memory = text_bytes + PREFIX_COPIES * prefixes + levels + message;
         Cost { memory, steps: text_bytes + PREFIX_COPIES * prefixes + self.iris * base }
     }
+}
+
+/// Whether an IRI in its brackets may be a base, or begin with `//`, and have `.` or `..` in its path. The library would keep those.
+pub(super) fn may_keep_dot_segments(purpose: Purpose, iri: &[u8]) -> bool {
+    (purpose == Purpose::Base || iri.starts_with(b"<//")) && memchr::memmem::find(iri, b"/.").is_some()
 }

@@ -1,7 +1,8 @@
 //! What all parts of one file share, on whichever thread they are parsed.
 
 use super::labels::Labels;
-use super::{Invalid, OddTerms, Quad, ReadError, failure};
+use super::{Fate, Invalid, OddTerms, Quad, ReadError, Repairs, check_size, failure};
+use crate::star;
 use beam_wire::Term;
 use beam_wire::env::Sizes;
 use beam_wire::settings::DEFAULT_GRAPH;
@@ -23,13 +24,35 @@ pub(crate) struct Source {
     pub(super) member: u64,
     pub sizes: Sizes,
     pub(super) odd_terms: OddTerms,
+    pub(super) repairs: Repairs,
+    /// The unnamed reifiers of its parser stand for quoted triples.
+    pub(super) is_rdf_star: bool,
+    pub(super) is_for_deleting: bool,
 }
 
 impl Source {
-    /// A fact of the text as the database gets it.
-    pub(super) fn place(&self, Quad { mut fact, graph }: Quad) -> Result<Quad, ReadError> {
+    /// A fact of the text as the database gets it, and the facts that link its quoted triples to their reifiers.
+    pub(super) fn place(&self, Quad { mut fact, graph }: Quad) -> Result<(Quad, Vec<Quad>), ReadError> {
         fact.iter_mut().try_for_each(|term| self.rename(term))?;
-        Ok(Quad { fact, graph: self.place_graph(graph)? })
+        let mut quad = Quad { fact, graph: self.place_graph(graph)? };
+        if !star::has_prefix(&quad.fact[0]) && !star::has_prefix(&quad.fact[2]) {
+            return Ok((quad, Vec::new()));
+        }
+
+        let (mut links, mut repairs) = (Vec::new(), Vec::new());
+        let mut prepare = |term: &mut Term| {
+            self.odd_terms.admit(term, &mut repairs)?;
+            self.rename(term).map_err(|error| error.message)
+        };
+        let [subject, _, object] = &mut quad.fact;
+        let converted =
+            [subject, object].into_iter().try_for_each(|term| star::convert(term, &mut prepare, &mut links));
+        converted.map_err(|message| self.refuse(format!("in a quoted triple: {message}")))?;
+        repairs.into_iter().try_for_each(|message| self.report(Invalid::repaired(None, message)))?;
+
+        links.retain(|link| !self.is_for_deleting && *link != quad.fact);
+        let links = Vec::from_iter(links.into_iter().map(|fact| Quad { fact, graph: quad.graph.clone() }));
+        Ok((check_size(quad, &self.sizes).map_err(|message| self.refuse(message))?, links))
     }
 
     /// The same for the graph of a fact.
@@ -52,11 +75,20 @@ impl Source {
         ReadError { skipped: Some(String::new()), ..failure(&self.file, message) }
     }
 
-    pub(super) fn error(&self, Invalid { place, mut message, skipped }: Invalid) -> ReadError {
+    /// Reports a repair, or returns any other error.
+    pub(super) fn report(&self, invalid: Invalid) -> Result<(), ReadError> {
+        match invalid.fate {
+            Fate::Repaired => self.repairs.report(self.error(invalid)),
+            Fate::Fatal | Fate::Skippable(_) => Err(self.error(invalid)),
+        }
+    }
+
+    pub(super) fn error(&self, Invalid { place, mut message, fate }: Invalid) -> ReadError {
+        let skipped = if let Fate::Skippable(text) = fate { Some(text) } else { None };
         if self.lacks_base && message.ends_with("No scheme found in an absolute IRI") {
             message += ": add --base IRI, which relative IRIs are relative to";
         }
-        if message.contains("UTF-8") {
+        if message.contains("UTF-8") && !message.starts_with("the context") {
             message = format!("this is not UTF-8: name the encoding, for example {}", self.encoding_example);
         }
         if self.is_n3 && skipped.is_some() && !message.contains("N3") {

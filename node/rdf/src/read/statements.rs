@@ -4,7 +4,8 @@
 //! A statement ends with a full stop that white space, a comment or a brace follows. So do the parts of a TriG graph: `GRAPH <g> {`,
 //! its triples and `}`. In a valid file no other full stop or brace looks like that, except within strings, IRIs and comments.
 
-use super::shape::{Purpose, Shape};
+use super::shape::{Purpose, Shape, may_keep_dot_segments};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// What precedes the brace of a TriG graph, such as `GRAPH <g>`.
@@ -39,6 +40,8 @@ pub(super) struct Statements {
     iri_begin: usize,
     /// Where the text after the last IRI, string, comment or statement begins, if the search is in it.
     names_begin: Option<usize>,
+    /// If set, it collects the IRIs for [`remove_dot_segments`], with their brackets.
+    dotted: Option<Vec<Range<usize>>>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -102,7 +105,7 @@ impl Statements {
                 Token::Comment => _ = self.pass(rest, memchr::memchr2(b'\n', b'\r', rest)),
                 Token::Iri => {
                     if self.pass(rest, memchr::memchr(b'>', rest)) {
-                        self.shape.iri(std::mem::take(&mut self.purpose), &text[self.iri_begin..self.at]);
+                        self.end_iri(text);
                     }
                 }
                 Token::String { quote, long } => {
@@ -145,6 +148,14 @@ impl Statements {
             }
         }
         None
+    }
+
+    fn end_iri(&mut self, text: &[u8]) {
+        let (purpose, range) = (std::mem::take(&mut self.purpose), self.iri_begin..self.at);
+        self.shape.iri(purpose, &text[range.clone()]);
+        if let Some(dotted) = self.dotted.as_mut().filter(|_| may_keep_dot_segments(purpose, &text[range.clone()])) {
+            dotted.push(range);
+        }
     }
 
     /// Passes the rest of a comment or an IRI. Returns whether it has ended.
@@ -194,6 +205,25 @@ impl Statements {
                 true
             }
             _ => false,
+        }
+    }
+}
+
+/// Removes `.` and `..` from each absolute base, and from each IRI that begins with `//`, as RFC 3986 demands when they are resolved.
+/// Spaces fill the gaps, so that all else keeps its place.
+pub(super) fn remove_dot_segments(text: &mut [u8]) {
+    let mut statements = Statements { dotted: Some(Vec::new()), ..Statements::default() };
+    while statements.next(text, true).is_some() {}
+
+    for range in statements.dotted.unwrap_or_default() {
+        let before = text[..range.start].trim_ascii_end();
+        let word = before.rsplit(|c| c.is_ascii_whitespace() || *c == b'>').next().unwrap_or_default();
+        let is_base = word.eq_ignore_ascii_case(b"base") || word == b"@base" || word.ends_with(b".@base");
+        let Ok(iri) = str::from_utf8(&text[range.start + 1..range.end - 1]) else { continue };
+        if iri.starts_with("//") || (is_base && beam_iri::is_absolute(iri)) {
+            let short = format!("<{}>", beam_iri::without_dot_segments(iri));
+            text[range.clone()].fill(b' ');
+            text[range][..short.len()].copy_from_slice(short.as_bytes());
         }
     }
 }

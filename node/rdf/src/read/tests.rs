@@ -2,9 +2,13 @@ use super::*;
 use std::io::Write;
 
 mod archives;
+mod contexts;
+mod generated;
 mod invalid;
 mod jsonld;
 mod limits;
+mod repairs;
+mod star;
 mod xml;
 
 /// As [`read`], with tiny limits.

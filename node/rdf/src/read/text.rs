@@ -72,6 +72,11 @@ impl Text {
         &self.buffer[self.passed..]
     }
 
+    pub(super) fn into_bytes(mut self) -> Vec<u8> {
+        self.buffer.drain(..self.passed);
+        self.buffer
+    }
+
     pub(super) fn place(&self) -> Place {
         self.place
     }

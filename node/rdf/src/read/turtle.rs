@@ -6,13 +6,15 @@
 
 mod parallel;
 
-use super::OddTerms;
 use super::budget::{Budget, Excess, Facts, PART_MEMORY_BYTES};
+use super::odd_terms::{ADVICE, LONE_SURROGATES, OddTerms, READ_LENIENTLY};
 use super::shape::{Declared, PREFIX_BYTES, Shape};
-use super::statements::{Graph, Statements};
+use super::statements::{Graph, Statements, remove_dot_segments};
 use super::text::{Place, Text};
 use super::unnamed::Unnamed;
-use super::{Found, Invalid, PART_BYTES, Parser, Progress, check, excerpt, nesting, too_large};
+use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, admit, check, excerpt, nesting, star, too_large};
+use crate::convert::beginning;
+use crate::repair::{self, without_lone_surrogates};
 use beam_wire::env::{Env, Size};
 use beam_wire::term::DEPTH_MAX;
 use oxttl::TriGParser;
@@ -22,6 +24,9 @@ use std::io::Read;
 
 const NO_GRAPHS: &str =
     "Turtle has no braces, and Beam reads no formulas or rules of N3. For named graphs, use --format trig";
+
+/// The repairs of a statement that a further one is compared with.
+const RECENT_REPAIRS: usize = 8;
 
 pub(super) struct Turtle {
     text: Text,
@@ -33,6 +38,8 @@ pub(super) struct Turtle {
     has_graphs: bool,
     context: Context,
     unnamed: Unnamed,
+    /// The text is read as RDF 1.2, and has not had the warning that it may be RDF-star.
+    may_be_star: bool,
     budget: Budget,
     progress: Progress,
     /// How many statements the next part may have.
@@ -47,6 +54,16 @@ struct Surroundings<'a> {
     graph: Option<&'a Graph>,
     has_graphs: bool,
     budget: &'a Budget,
+    /// [`OddTerms::Repair`] is only for a statement that has failed without it.
+    odd_terms: OddTerms,
+}
+
+/// What parsing a part finds beside its facts.
+#[derive(Default)]
+struct Aside {
+    /// Set if the part declares something, also before an error.
+    context: Option<Context>,
+    repairs: Vec<String>,
 }
 
 /// What the statements before have declared.
@@ -118,6 +135,7 @@ impl Parser for Turtle {
 impl Turtle {
     pub(super) fn new(
         has_graphs: bool,
+        may_be_star: bool,
         base: Option<String>,
         text: Box<dyn Read + Send>,
         budget: Budget,
@@ -128,8 +146,9 @@ impl Turtle {
             graph: None,
             graph_is_invalid: false,
             has_graphs,
-            context: Context::new(base, Vec::new()),
+            context: Context::new(base.as_deref().map(beam_iri::without_dot_segments), Vec::new()),
             unnamed: Unnamed::default(),
+            may_be_star,
             budget,
             progress,
             statements_max: usize::MAX,
@@ -169,14 +188,23 @@ impl Turtle {
         let whole = &self.text.bytes()[..part.bytes];
         let text = whole.trim_ascii_start();
         let place = self.text.place().at(self.text.bytes(), whole.len() - text.len());
-        let mut context = None;
-        let surroundings = Surroundings {
-            context: &self.context,
-            graph: self.graph.as_ref(),
-            has_graphs: self.has_graphs,
-            budget: &self.budget,
-        };
-        let found = match surroundings.parse(text, place, &part, &mut context) {
+        let surroundings = Surroundings::of(&self.context, self.graph.as_ref(), self.has_graphs, &self.budget);
+        let mut aside = Aside::default();
+        let mut parsed = surroundings.parse(text, place, &part, &mut aside);
+        let mut found = Vec::new();
+        if part.statements == 1
+            && let Err(Fault::Invalid { place: at, message, .. }) = &mut parsed
+            && let Some((facts, repaired)) = surroundings.repair(text, &part)
+        {
+            if self.budget.odd_terms == OddTerms::Repair {
+                found.extend(repaired.repairs.iter().map(|repair| Err(Invalid::repaired(Some(*at), repair.clone()))));
+                (parsed, aside) = (Ok(facts), repaired);
+            } else if self.budget.odd_terms == OddTerms::Refuse {
+                message.push_str(ADVICE);
+            }
+        }
+
+        let found = match parsed {
             Ok(facts) => {
                 let has_room = facts.has_room();
                 let mut quads = facts.into_quads();
@@ -184,7 +212,9 @@ impl Turtle {
                     self.statements_max = self.statements_max.saturating_mul(2);
                 }
                 self.unnamed.number(&mut quads, text);
-                quads.into_iter().map(Ok).collect()
+                self.warn_if_star(&part, &quads);
+                found.extend(quads.into_iter().map(Ok));
+                found
             }
             Err(Fault::Excess(excess @ (Excess::Work | Excess::Cancelled))) => {
                 return Err(Invalid::fatal(Some(place), self.budget.refuse(excess, "statement")));
@@ -206,12 +236,19 @@ impl Turtle {
                 vec![Err(Invalid::part(place, format!("{message}{skipped}"), text))]
             }
         };
-        if let Some(context) = context {
+        if let Some(context) = aside.context {
             context.prefixes.iter().for_each(|(name, namespace)| self.progress.found_prefix(name, namespace));
             self.context = context;
         }
         self.pass(part);
         Ok(found)
+    }
+
+    fn warn_if_star(&mut self, part: &Part, quads: &[Quad]) {
+        if self.may_be_star && part.shape.has_reified_triples() && star::repeats_a_triple(quads.iter()) {
+            self.progress.warn(star::MAY_BE_STAR.into());
+            self.may_be_star = false;
+        }
     }
 
     fn pass(&mut self, part: Part) {
@@ -248,15 +285,42 @@ impl Turtle {
 }
 
 impl<'a> Surroundings<'a> {
-    /// The facts of the part with this text, if all are valid. `context` is set if it declares something, also before an error.
-    fn parse(&self, text: &[u8], place: Place, part: &Part, context: &mut Option<Context>) -> Result<Facts<'a>, Fault> {
+    fn of(context: &'a Context, graph: Option<&'a Graph>, has_graphs: bool, budget: &'a Budget) -> Surroundings<'a> {
+        let odd_terms = if budget.odd_terms == OddTerms::Keep { OddTerms::Keep } else { OddTerms::Refuse };
+        Surroundings { context, graph, has_graphs, budget, odd_terms }
+    }
+
+    /// The facts of a statement that is invalid, if only its terms are to blame.
+    fn repair(&self, text: &[u8], part: &Part) -> Option<(Facts<'a>, Aside)> {
+        let (whole, mut aside) = (without_lone_surrogates(text), Aside::default());
+        if *whole != *text {
+            aside.repairs.push(LONE_SURROGATES.into());
+        }
+        let facts =
+            Surroundings { odd_terms: OddTerms::Repair, ..*self }.parse(&whole, Place::START, part, &mut aside).ok()?;
+        if let Some(context) = &mut aside.context {
+            context.repair(&mut aside.repairs)?;
+        }
+        if aside.repairs.is_empty() {
+            // The lenient parser also takes a line end within a string, which is rather a missing quote.
+            memchr::memchr(b'\\', text)?;
+            aside.repairs.push(READ_LENIENTLY.into());
+        }
+        Some((facts, aside))
+    }
+
+    /// The facts of the part with this text, if all are valid.
+    fn parse(&self, text: &[u8], place: Place, part: &Part, aside: &mut Aside) -> Result<Facts<'a>, Fault> {
         let invalid = |message| Fault::Invalid { place, message, in_graph: false };
         let before = self.graph.map_or(Vec::new(), |graph| [graph, &b"{\n"[..]].concat());
         let after: &[u8] = if part.graph_after.is_some() { b"\n}" } else { b"" };
-        let text = match before.is_empty() && after.is_empty() {
+        let mut text = match before.is_empty() && after.is_empty() {
             true => Cow::Borrowed(text),
             false => [&before, text, after].concat().into(),
         };
+        if part.shape.has_dot_segments() {
+            remove_dot_segments(text.to_mut());
+        }
         // The parser would take the formula of a rule for the default graph, and assert its triples.
         if part.has_braces && !self.has_graphs {
             return Err(invalid(NO_GRAPHS.into()));
@@ -266,9 +330,9 @@ impl<'a> Surroundings<'a> {
         }
         let mut facts =
             Facts::begin(self.budget, part.shape.cost(text.len(), self.context.sizes), self.memory_max(part))?;
-        let mut parser = self.context.parser(self.budget, invalid)?.for_slice(text.as_ref());
+        let mut parser = self.context.parser(self.budget, self.odd_terms, invalid)?.for_slice(text.as_ref());
         let parsed = parser.try_for_each(|quad| match quad {
-            Ok(quad) => match check(quad, &self.budget.sizes).map_err(invalid)? {
+            Ok(quad) => match self.check(quad, &mut aside.repairs).map_err(invalid)? {
                 quad if quad.graph.is_some() && !self.has_graphs => Err(invalid(NO_GRAPHS.into())),
                 quad => Ok(facts.push(quad)?),
             },
@@ -282,8 +346,20 @@ impl<'a> Surroundings<'a> {
                 Err(Fault::Invalid { place, message: error.message().to_owned(), in_graph: at.line < lines_before })
             }
         });
-        *context = part.shape.declares().then(|| Context::of(&parser));
+        aside.context = part.shape.declares().then(|| Context::of(&parser));
         parsed.map(|()| facts)
+    }
+
+    /// A statement may repeat one odd term in many facts, and reports it once.
+    fn check(&self, quad: oxrdf::Quad, repairs: &mut Vec<String>) -> Result<Quad, String> {
+        if self.odd_terms != OddTerms::Repair {
+            return check(quad, &self.budget.sizes);
+        }
+        let mut own = Vec::new();
+        let quad = admit(quad, self.odd_terms, &self.budget.sizes, &mut own)?;
+        own.retain(|repair| !repairs.iter().rev().take(RECENT_REPAIRS).any(|known| known == repair));
+        repairs.append(&mut own);
+        Ok(quad)
     }
 
     /// One statement may take all memory. Several are rather parsed in smaller parts.
@@ -310,10 +386,27 @@ impl Context {
         Context::new(parser.base_iri().map(str::to_owned), prefixes)
     }
 
-    fn parser(&self, budget: &Budget, invalid: impl Fn(String) -> Fault) -> Result<TriGParser, Fault> {
-        let mut parser = match budget.odd_terms {
+    /// Makes the base and the namespaces valid, as each later parser demands. None if one of them is relative.
+    fn repair(&mut self, repairs: &mut Vec<String>) -> Option<()> {
+        let iris = self.base.iter_mut().chain(self.prefixes.iter_mut().map(|(_, iri)| iri));
+        for iri in iris.filter(|iri| oxiri::Iri::parse(iri.as_str()).is_err()) {
+            let new = beam_iri::is_absolute(iri).then(|| repair::iri(iri))?;
+            repairs.push(format!("replaced <{}> by <{}>", beginning(iri), beginning(&new)));
+            *iri = new;
+        }
+        *self = Context::new(self.base.take(), std::mem::take(&mut self.prefixes));
+        Some(())
+    }
+
+    fn parser(
+        &self,
+        budget: &Budget,
+        odd_terms: OddTerms,
+        invalid: impl Fn(String) -> Fault,
+    ) -> Result<TriGParser, Fault> {
+        let mut parser = match odd_terms {
             OddTerms::Refuse => TriGParser::new(),
-            OddTerms::Keep => TriGParser::new().lenient(),
+            OddTerms::Keep | OddTerms::Repair => TriGParser::new().lenient(),
         };
         if let Some(base) = &self.base {
             budget.spend(base.len())?;

@@ -1,6 +1,6 @@
 //! Numbers the blank nodes that have no label in the text, such as `[]` in Turtle.
 //!
-//! The parsers draw random labels for them. A file that is read again must give the same labels, or the rest of an interrupted load would
+//! The parser draws random labels for them. A file that is read again must give the same labels, or the rest of an interrupted load would
 //! describe other nodes than its beginning.
 
 use super::Quad;
@@ -43,18 +43,18 @@ impl Unnamed {
 }
 
 /// Tells the labels that a text has from those that a parser has drawn.
-pub(super) struct Written<'a> {
+struct Written<'a> {
     text: &'a [u8],
     /// Collected at the first need: most files have no such labels, or many.
     words: Option<HashSet<&'a [u8]>>,
 }
 
 impl<'a> Written<'a> {
-    pub(super) fn of(text: &'a [u8]) -> Written<'a> {
+    fn of(text: &'a [u8]) -> Written<'a> {
         Written { text, words: None }
     }
 
-    pub(super) fn is_random(&mut self, label: &str) -> bool {
+    fn is_random(&mut self, label: &str) -> bool {
         let (text, label) = (self.text, label.as_bytes());
         may_be_random(label) && !self.words.get_or_insert_with(|| digits(text).collect()).contains(label)
     }

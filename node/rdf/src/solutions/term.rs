@@ -4,6 +4,7 @@
 //! tag that the grammar of SPARQL does not allow gets the nearest spelling that it allows.
 
 use super::{Result, RowBuilder, invalid};
+use crate::repair::{self, is_forbidden_in_iri, language_tag, percent_encoded};
 use oxrdf::vocab::rdf;
 use oxrdf::{BaseDirection, BlankNode, Literal, NamedNode, NamedNodeRef, Term, Triple};
 use std::borrow::Cow;
@@ -27,18 +28,13 @@ impl RowBuilder<'_> {
         self.take(ALLOCATION_BYTES + length)?;
         let mut iri = percent_encoded(text, |_, c| is_forbidden_in_iri(c));
 
-        if !has_scheme(&iri) {
+        if !beam_iri::is_absolute(&iri) {
             self.take(self.base.len())?;
-            // Without the dot, a colon in the first segment would be taken for the end of a scheme.
-            let has_early_colon = iri.split(['/', '?', '#']).next().is_some_and(|first| first.contains(':'));
-            if has_early_colon {
-                iri.insert_str(0, "./");
-            }
-            iri = self.base.resolve_unchecked(&iri).into_inner();
+            iri = beam_iri::resolve(self.base.as_str(), &iri);
         }
         if NamedNodeRef::new(&iri).is_err() {
             self.take(2 * iri.len())?;
-            iri = repaired(&iri);
+            iri = repair::iri(&iri);
         }
         Ok(NamedNode::new_unchecked(iri))
     }
@@ -83,55 +79,4 @@ impl RowBuilder<'_> {
 /// The position in a triple term that both formats give this name.
 pub fn position_in_triple(name: &[u8]) -> Option<usize> {
     ["subject", "predicate", "object"].iter().position(|own| own.as_bytes() == name)
-}
-
-fn is_forbidden_in_iri(c: char) -> bool {
-    matches!(c, '\0'..=' ' | '<' | '>' | '"' | '{' | '}' | '|' | '^' | '`' | '\\')
-}
-
-/// Makes an IRI with a scheme valid by RFC 3987, so that a stored copy can be exported and loaded again.
-fn repaired(iri: &str) -> String {
-    let fragment = iri.find('#');
-    let is_escape =
-        |at: usize| iri.as_bytes().get(at + 1..at + 3).is_some_and(|two| two.iter().all(u8::is_ascii_hexdigit));
-    let nearest = percent_encoded(iri, |at, c| match c {
-        '%' => !is_escape(at),
-        '#' => Some(at) != fragment,
-        _ => matches!(c, '[' | ']' | char::REPLACEMENT_CHARACTER) || c.is_control(),
-    });
-    if NamedNodeRef::new(&nearest).is_ok() {
-        return nearest;
-    }
-
-    // The fault is a rare one, such as a port with letters.
-    let colon = iri.find(':');
-    percent_encoded(iri, |at, c| Some(at) > colon && !c.is_ascii_alphanumeric() && !matches!(c, '-' | '.' | '_'))
-}
-
-/// Encodes the characters that a function chooses by their offset.
-fn percent_encoded(text: &str, is_chosen: impl Fn(usize, char) -> bool) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for (at, c) in text.char_indices() {
-        if is_chosen(at, c) {
-            encoded.extend(c.encode_utf8(&mut [0; 4]).bytes().map(|byte| format!("%{byte:02X}")));
-        } else {
-            encoded.push(c);
-        }
-    }
-    encoded
-}
-
-fn has_scheme(iri: &str) -> bool {
-    let rest = iri.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'));
-    iri.starts_with(|c: char| c.is_ascii_alphabetic()) && rest.starts_with(':')
-}
-
-/// Joins the runs of letters and digits by hyphens, so that `en_US` becomes `en-us`. None if there are none.
-fn language_tag(text: &str) -> Option<String> {
-    let mut parts = text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|part| !part.is_empty());
-    let first = parts.next()?;
-    let mut tag = if first.bytes().all(|c| c.is_ascii_alphabetic()) { first.into() } else { format!("und-{first}") };
-    tag.extend(parts.flat_map(|part| ["-", part]));
-    tag.make_ascii_lowercase();
-    Some(tag)
 }

@@ -29,6 +29,10 @@ use std::sync::Arc;
 /// such levels fit with room to spare.
 pub const DEPTH_MAX: usize = 600;
 
+/// After `VERSION` with this string, the templates of an update are SPARQL-star: `<< … >>` and `{| … |}` without `~` stand for the one
+/// reifier of their triple. See [`TermPattern::is_quoted`](crate::algebra::TermPattern::is_quoted).
+pub const STAR_VERSION: &str = "rdf-star";
+
 /// With its abbreviations written out, a text may have this many bytes, and so many more for each of its own.
 const EXPANDED_BYTES: usize = 64 << 20;
 const EXPANSION_FACTOR: usize = 64;
@@ -102,6 +106,8 @@ struct Parser<'t> {
     made: usize,
     /// Whether a SERVICE is around the next token.
     is_in_service: bool,
+    /// Whether [`STAR_VERSION`] is in force.
+    is_star: bool,
     scope: scope::Scope<'t>,
     labels: terms::Labels<'t>,
     /// Where the current expression stands, and what it has used.
@@ -136,6 +142,7 @@ impl<'t> Parser<'t> {
             prefixes: options.prefixes.iter().map(|(name, iri)| (*name, (*iri).to_owned())).collect(),
             made: 0,
             is_in_service: false,
+            is_star: false,
             scope: scope::Scope::default(),
             labels: terms::Labels::default(),
             clause: aggregates::Clause::default(),

@@ -1,10 +1,10 @@
 //! PREFIX, BASE and VERSION, and the IRIs that they complete.
 
-use super::Parser;
+use super::{Parser, STAR_VERSION};
 use crate::error::{Fault, Read, short};
 use crate::tokens::{self, Kind, Token};
 use crate::words;
-use oxiri::Iri;
+use oxiri::{Iri, IriRef};
 use oxrdf::NamedNode;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -33,7 +33,8 @@ impl<'t> Parser<'t> {
                 if self.next.kind != Kind::String || is_long {
                     return Err(self.wrong("the version of SPARQL is a string: VERSION \"1.2\""));
                 }
-                self.advance()?;
+                let version = self.advance()?.text;
+                self.is_star = &version[1..version.len() - 1] == STAR_VERSION;
             } else if words::is_one_of(self.next.text, &["@prefix", "@base"]) {
                 let keyword = self.next.text[1..].to_ascii_uppercase();
                 let advice = format!("SPARQL has {keyword}, without `@` before and `.` after it");
@@ -81,10 +82,10 @@ impl<'t> Parser<'t> {
         let token = self.advance()?;
         let written = unescaped_iri(token)?;
         let resolved = match self.base.clone() {
-            _ if has_scheme(&written) => Iri::parse(written.into_owned()),
+            _ if beam_iri::is_absolute(&written) => Iri::parse(written.into_owned()),
             Some(base) => {
                 self.expand(base.len())?;
-                base.resolve(&written)
+                IriRef::parse(&*written).and_then(|_| Iri::parse(beam_iri::resolve(&base, &written)))
             }
             None => {
                 let advice = "write it in full, or begin with a base: BASE <http://example.org/>";
@@ -129,11 +130,6 @@ impl<'t> Parser<'t> {
         };
         format!("the prefix `{shown}:` is not declared: {advice}")
     }
-}
-
-pub(super) fn has_scheme(iri: &str) -> bool {
-    let rest = iri.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'));
-    iri.starts_with(|c: char| c.is_ascii_alphabetic()) && rest.starts_with(':')
 }
 
 /// The text between the angle brackets, with `\u` and `\U` replaced.

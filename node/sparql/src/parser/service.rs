@@ -1,7 +1,6 @@
 //! SERVICE. Its group is checked like any other, and kept as text, so that an endpoint gets what the user has written.
 
 use super::Parser;
-use super::prologue::has_scheme;
 use crate::algebra::{Name, Pattern, Service};
 use crate::error::Read;
 use crate::tokens::{Kind, tokens};
@@ -37,7 +36,7 @@ impl Parser<'_> {
         for token in tokens(group) {
             match token.kind {
                 Kind::Name => prefixes.extend(token.text.split(':').next()),
-                Kind::Iri => needs_base |= !has_scheme(&token.text[1..]),
+                Kind::Iri => needs_base |= !beam_iri::is_absolute(&token.text[1..]),
                 _ => needs_base |= token.is_word("IRI") || token.is_word("URI"),
             }
         }

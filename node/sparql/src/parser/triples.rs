@@ -2,13 +2,13 @@
 //!
 //! Each rule adds the triples that it stands for to [`Parser::triples`], and returns the term that stands for it.
 
-use super::Parser;
-use crate::algebra::{Element, Name, Path, PathPattern, Pattern, Quads, TermPattern, TriplePattern};
+use super::{Parser, STAR_VERSION};
+use crate::algebra::{Element, Name, Path, PathPattern, Pattern, QUOTED, Quads, TermPattern, TriplePattern};
 use crate::error::{Fault, Read};
 use crate::tokens::Kind;
 use crate::words::PATTERNS;
-use oxrdf::NamedNodeRef;
 use oxrdf::vocab::rdf;
+use oxrdf::{BlankNode, NamedNodeRef, Variable};
 use std::mem::take;
 
 /// Triples that are no pattern, and what they may have.
@@ -235,9 +235,27 @@ impl Parser<'_> {
 
     /// Reads `~` and its term, as far as they are there.
     fn reifier(&mut self) -> Read<TermPattern> {
+        let is_quoted = self.is_star && !self.is("~");
         let is_named = self.take("~")?
             && (matches!(self.next.kind, Kind::Variable | Kind::Blank) || self.begins_iri() || self.is("["));
-        if is_named { self.term("a reifier") } else { self.new_blank() }
+        match self.template {
+            _ if is_named => self.term("a reifier"),
+            Some(Template::DELETE_WHERE) if is_quoted => {
+                Ok(TermPattern::Variable(Variable::new_unchecked(self.make_quoted_name())))
+            }
+            Some(Template::INSERT | Template::INSERT_DATA | Template::DELETE | Template::DELETE_DATA) if is_quoted => {
+                Ok(TermPattern::Blank(BlankNode::new_unchecked(self.make_quoted_name())))
+            }
+            Some(Template { name, blanks: false, .. }) if name.starts_with("DELETE") => Err(self.wrong(format!(
+                "{name} takes no blank nodes, and this triple has one as its reifier: name the reifier after `~`. For data of \
+                 RDF-star, begin the update with VERSION \"{STAR_VERSION}\""
+            ))),
+            _ => self.new_blank(),
+        }
+    }
+
+    fn make_quoted_name(&mut self) -> String {
+        self.make_name() + QUOTED
     }
 
     /// Reads a subject or an object.

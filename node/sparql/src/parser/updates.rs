@@ -111,7 +111,7 @@ impl Parser<'_> {
 
     /// Reads the template of DELETE WHERE, which is also its pattern.
     fn delete_where(&mut self) -> Read<Operation> {
-        let delete = self.quads(Template::DELETE_WHERE)?;
+        let mut delete = self.quads(Template::DELETE_WHERE)?;
         let mut elements = Vec::new();
         for Quads { graph, triples } in delete.iter().filter(|quads| !quads.triples.is_empty()) {
             self.expand(triples.iter().map(TriplePattern::bytes).sum())?;
@@ -121,6 +121,8 @@ impl Parser<'_> {
                 None => triples,
             }));
         }
+        // The other annotations of a quoted triple still need its link.
+        delete.iter_mut().for_each(|quads| quads.triples.retain(|triple| triple.quoted().is_none()));
         let pattern = Pattern::sequence(elements);
         Ok(Operation::Modify(Box::new(Modify { delete, insert: Vec::new(), using: None, pattern, base: None })))
     }

@@ -1,22 +1,25 @@
 //! `beam load --compare`: lists the differences between files and a database, and changes nothing.
 //!
 //! The facts of the files count as inserts, and those of the database as deletes. What has no counterpart is a difference, so the
-//! list is the patch that would make the database equal to the files.
+//! list is the patch that would make the database equal to the files. Facts with blank nodes wait until both sides are read, because
+//! their counterparts may have other labels.
 
+use super::reading::Reading;
 use super::{Args, HOW_TO_SKIP, name_others, number_of_pipe, progress_bar};
 use crate::cli::Exit;
 use crate::cli::plural::count;
 use crate::load::files::Files;
-use crate::load::skipped::Skipped;
 use anyhow::{Result, bail};
 use beam_client::{Answer, Client, FactChange, Position, SHAPES_GRAPH, Statement, Term, Version};
+use beam_rdf::isomorphism::{BlankFacts, Matching, first_label, has_blank_node, match_up, relabel};
 use beam_rdf::read::patch::{BEGIN, COMMIT, Changes};
-use beam_rdf::read::{Options, Quad, check_well_formed};
+use beam_rdf::read::{Quad, check_well_formed};
+use beam_rdf::star;
 use beam_rdf::write::patch::PatchWriter;
 use beam_wire::own::own_statement;
 use serde_json::json;
 use std::io::{BufWriter, Write};
-use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The memory for telling the facts apart. With more than 8 million of them, the temporary file is read several times.
@@ -38,7 +41,6 @@ const DIFFERENT: u8 = 1;
 struct Differences {
     only_in_files: u64,
     only_in_database: u64,
-    has_blank_nodes: bool,
     /// The first rows, for the JSON document.
     listed: Vec<String>,
     /// The facts of the database that the files may have in a part that was skipped.
@@ -50,17 +52,79 @@ struct InFiles {
     has_skipped: bool,
 }
 
-pub async fn run(args: &Args, client: &Client, options: &Options, files: &Files) -> Result<()> {
+/// The facts of both sides.
+struct Facts {
+    /// Those that are compared as they are.
+    exact: Changes,
+    /// Those with blank nodes: of the files, and of the database.
+    blank: [(BlankFacts, Changes); 2],
+    in_database: u64,
+}
+
+impl Facts {
+    fn new() -> Facts {
+        let blank = [(); 2].map(|()| (BlankFacts::default(), Changes::new(MEMORY_BYTES)));
+        Facts { exact: Changes::new(MEMORY_BYTES), blank, in_database: 0 }
+    }
+
+    fn add(&mut self, change: &FactChange) -> Result<()> {
+        let FactChange { inserted, fact, graph } = change;
+        self.in_database += u64::from(!inserted);
+        // The link of a quoted triple follows from its reifier, and may have stayed after its last annotation.
+        if star::is_link(fact) && has_blank_node(fact, graph.as_ref()) {
+            return Ok(());
+        }
+        let (nodes, waiting) = &mut self.blank[usize::from(!inserted)];
+        Ok(if nodes.add(fact, graph.as_ref()) { waiting.add(change) } else { self.exact.add(change) }?)
+    }
+
+    /// All facts but those whose blank nodes have counterparts.
+    fn without_matched(self) -> Result<(Changes, Matching)> {
+        let Facts { mut exact, blank: [(mut of_files, in_files), (mut of_database, in_database)], .. } = self;
+        let matching = match_up(&mut of_files, &mut of_database);
+        // A new node must not get the label of one that stays.
+        let set_apart = |label: &mut String| label.extend(of_database.is_matched(label).then_some("_new"));
+        for (nodes, waiting) in [(&of_files, in_files), (&of_database, in_database)] {
+            for change in waiting.unmatched()? {
+                let mut change = change?;
+                if change
+                    .fact
+                    .iter()
+                    .chain(&change.graph)
+                    .find_map(first_label)
+                    .is_some_and(|label| nodes.is_matched(&label))
+                {
+                    continue;
+                }
+                let mut terms = change.fact.iter_mut().chain(&mut change.graph);
+                terms.try_for_each(|term| relabel(term, &set_apart)).map_err(anyhow::Error::msg)?;
+                exact.add(&change)?;
+            }
+        }
+        Ok((exact, matching))
+    }
+}
+
+pub async fn run(args: &Args, client: &Client, mut reading: Reading, files: &Files) -> Result<()> {
     name_others(&files.others);
-    let bar = progress_bar(None, "comparing");
-    let mut facts = Changes::new(MEMORY_BYTES);
-    let InFiles { has_shapes, has_skipped } = add_files(args, client, options, files, &mut facts)?;
+    reading.options.contexts.stored = Arc::new(client.contexts_for_load().await);
+    let (bar, options) = (progress_bar(None, "comparing"), &reading.options);
+    let mut facts = Facts::new();
+    let InFiles { has_shapes, has_skipped } = add_files(client, &reading, files, &mut facts)?;
     let version = add_database(&client.within(READING), options.graph.as_ref(), has_shapes, &mut facts).await?;
+    let in_database = facts.in_database;
+    let (facts, Matching { relabelled, has_given_up }) = facts.without_matched()?;
     bar.finish_and_clear();
 
-    let in_database = facts.totals().deletes;
-    let Differences { only_in_files, only_in_database, has_blank_nodes, listed, invalid } =
-        list(args, facts, has_skipped)?;
+    let Differences { only_in_files, only_in_database, listed, invalid } = list(args, facts, has_skipped)?;
+    if relabelled > 0 && options.keeps_labels {
+        eprintln!(
+            "warning: some blank nodes have other labels in the database, so patches of the files' source will miss them"
+        );
+    }
+    if has_given_up {
+        eprintln!("warning: some blank nodes are linked too symmetrically to compare them, and count as different");
+    }
     if invalid > 0 {
         eprintln!("not compared: {} of the database with an invalid IRI or language tag", count(invalid, "fact"));
     }
@@ -74,39 +138,38 @@ pub async fn run(args: &Args, client: &Client, options: &Options, files: &Files)
         return Ok(());
     }
 
-    let mut why = format!(
+    let why = format!(
         "the files differ from version {version}: {} only in the files (A), {} only in the database (D)",
         count(only_in_files, "fact"),
         count(only_in_database, "fact")
     );
-    if has_blank_nodes && !options.keeps_labels {
-        why += ". Blank nodes are compared by their labels: give the --blank-nodes that the load had";
-    }
     Err(Exit { code: DIFFERENT, why }.into())
 }
 
-fn add_files(args: &Args, client: &Client, options: &Options, files: &Files, facts: &mut Changes) -> Result<InFiles> {
-    let skipped = Skipped::new(args.skipped.clone(), Path::new(""));
+fn add_files(client: &Client, reading: &Reading, files: &Files, facts: &mut Facts) -> Result<InFiles> {
+    let options = &reading.options;
     let mut has_shapes = false;
     for path in &files.found {
-        for quad in options.open(path, number_of_pipe(path, options, client))? {
+        for quad in options.open(path, number_of_pipe(path, options, client.env()))? {
             match quad {
                 Ok(Quad { fact, graph }) => {
                     has_shapes |= matches!(&graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH);
                     facts.add(&FactChange { inserted: true, fact, graph })?;
                 }
                 Err(error) if error.skipped.is_none() => return Err(error.into()),
-                Err(error) if args.skip_invalid => skipped.add(&error)?,
-                Err(error) => bail!("{error}. {HOW_TO_SKIP}"),
+                Err(error) => match &reading.skipped {
+                    Some(list) => list.add(&error)?,
+                    None => bail!("{error}. {HOW_TO_SKIP}"),
+                },
             }
         }
     }
-    super::name_skipped(&skipped)?;
-    Ok(InFiles { has_shapes, has_skipped: skipped.finish()?.is_some() })
+    reading.name_lists()?;
+    Ok(InFiles { has_shapes, has_skipped: reading.finish_skipped()?.is_some() })
 }
 
 /// Adds the facts of one graph, or else all data, and returns the version that has them.
-async fn add_database(client: &Client, only: Option<&Term>, with_shapes: bool, facts: &mut Changes) -> Result<Version> {
+async fn add_database(client: &Client, only: Option<&Term>, with_shapes: bool, facts: &mut Facts) -> Result<Version> {
     let version = client.version_of(Position::Latest).await?.version;
     let at = Position::Exact(version);
     if only.is_some() {
@@ -124,7 +187,7 @@ async fn add_database(client: &Client, only: Option<&Term>, with_shapes: bool, f
 }
 
 /// A row without a fourth term is in `graph`.
-async fn add_rows(mut rows: Answer, graph: Option<&Term>, facts: &mut Changes) -> Result<()> {
+async fn add_rows(mut rows: Answer, graph: Option<&Term>, facts: &mut Facts) -> Result<()> {
     while let Some(row) = rows.next().await? {
         let mut terms = row.into_iter().flatten();
         let (Some(subject), Some(predicate), Some(object)) = (terms.next(), terms.next(), terms.next()) else {
@@ -146,6 +209,9 @@ fn list(args: &Args, facts: Changes, has_skipped: bool) -> Result<Differences> {
     }
     for change in facts.unmatched()? {
         let change = change?;
+        if !change.inserted && star::is_link(&change.fact) {
+            continue;
+        }
         let mut terms = change.fact.iter().chain(&change.graph);
         if has_skipped && !change.inserted && terms.any(|term| check_well_formed(term).is_err()) {
             found.invalid += 1;
@@ -161,7 +227,6 @@ fn list(args: &Args, facts: Changes, has_skipped: bool) -> Result<Differences> {
 
         found.only_in_files += u64::from(change.inserted);
         found.only_in_database += u64::from(!change.inserted);
-        found.has_blank_nodes |= change.fact.iter().chain(&change.graph).any(|term| matches!(term, Term::Blank(_)));
         if found.listed.len() < LISTED_MAX {
             found.listed.push(row.to_owned());
         }

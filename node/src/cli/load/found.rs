@@ -1,46 +1,108 @@
-//! What a file has apart from its facts: prefixes to keep, and things that its user should know.
+//! What files have apart from their facts: prefixes to keep, and things that their user should know.
 
 use crate::cli::logging::note;
+use crate::cli::plural::count;
 use beam_client::Client;
 use beam_rdf::read::Progress;
-use std::collections::HashSet;
+use beam_wire::settings::PREFIXES_MAX;
+use indicatif::{HumanBytes, ProgressBar};
+use std::collections::{BTreeMap, HashSet};
+
+/// A load of more files prints no line for each.
+const LISTED_FILES_MAX: usize = 20;
+/// A load of that many files prints so many different warnings, each for its first file.
+const WARNINGS_MAX: usize = 20;
 
 /// What the files of one load had so far.
-#[derive(Default)]
 pub struct Found {
-    /// The names of the prefixes that were offered to the database. Most files of a directory have the same ones.
-    offered: HashSet<String>,
+    files: usize,
+    /// The first namespace of each prefix that was not offered to the database yet.
+    prefixes: BTreeMap<String, String>,
+    warned: HashSet<String>,
+    /// The files with a warning that was not printed.
+    unprinted: u64,
+    /// What is to be printed.
+    lines: Vec<String>,
 }
 
 impl Found {
-    /// Keeps the prefixes of a file that is loaded, and prints its warnings.
-    pub async fn report(&mut self, client: &Client, name: &str, file: &Progress) {
-        warn(name, file);
-        let mut prefixes = file.prefixes();
-        prefixes.retain(|(prefix, _)| self.offered.insert(prefix.clone()));
-        if let Err(error) = client.add_prefixes(prefixes).await {
-            note(format_args!("warning: the facts of {name} are loaded, but its prefixes were not kept: {error}"));
+    /// For a load of so many files.
+    pub fn new(files: usize) -> Found {
+        Found { files, prefixes: BTreeMap::new(), warned: HashSet::new(), unprinted: 0, lines: Vec::new() }
+    }
+
+    /// Notes a file that is loaded. `has_earlier_facts`: an interrupted load has loaded its beginning.
+    pub fn add(&mut self, name: &str, file: &Progress, facts: u64, has_earlier_facts: bool) {
+        for (prefix, namespace) in file.prefixes() {
+            if self.prefixes.len() < PREFIXES_MAX {
+                self.prefixes.entry(prefix).or_insert(namespace);
+            }
+        }
+        if self.lists_files() {
+            self.lines.push(format!("{name}: {}, {}", count(facts, "fact"), HumanBytes(file.bytes())));
+        }
+
+        let is_empty = facts == 0 && !has_earlier_facts && !file.is_only_context();
+        let all = warnings(name, file).into_iter().chain(is_empty.then(|| format!("warning: {name} has no facts")));
+        let mut has_unprinted = false;
+        for warning in all {
+            let is_new = self.warned.len() < WARNINGS_MAX && self.warned.insert(warning.replace(name, ""));
+            if is_new || self.lists_files() {
+                self.lines.push(warning);
+            } else {
+                has_unprinted = true;
+            }
+        }
+        self.unprinted += u64::from(has_unprinted);
+    }
+
+    fn lists_files(&self) -> bool {
+        self.files <= LISTED_FILES_MAX
+    }
+
+    /// Follows the number of facts in the last line of a load.
+    pub fn of_unlisted_files(&self) -> String {
+        if self.lists_files() { String::new() } else { format!(" from {}", count(self.files as u64, "file")) }
+    }
+
+    /// Prints what was noted, above a progress bar.
+    pub fn print(&mut self, bar: &ProgressBar) {
+        if !self.lines.is_empty() {
+            bar.suspend(|| self.lines.drain(..).for_each(note));
+        }
+    }
+
+    /// Prints all that is left.
+    pub fn print_rest(&mut self) {
+        self.lines.drain(..).for_each(note);
+        if let unprinted @ 1.. = std::mem::take(&mut self.unprinted) {
+            note(format_args!("warning: and the like for {}", count(unprinted, "other file")));
+        }
+    }
+
+    /// Prints all that is left, and keeps the prefixes in the database.
+    pub async fn end(&mut self, client: &Client) {
+        self.print_rest();
+        if let Err(error) = client.add_prefixes(std::mem::take(&mut self.prefixes)).await {
+            note(format_args!("warning: the facts are loaded, but their prefixes were not kept: {error}"));
         }
     }
 }
 
-/// Prints what a user should know about a file that is loaded.
-pub fn warn(name: &str, file: &Progress) {
+/// What a user should know about a file that is loaded.
+fn warnings(name: &str, file: &Progress) -> Vec<String> {
     let others = file.other_members();
-    others.names.iter().for_each(|member| note(format_args!("{member}: not loaded, it is no RDF file")));
+    let mut all = Vec::from_iter(others.names.iter().map(|member| format!("{member}: not loaded, it is no RDF file")));
     if let more @ 1.. = others.count - others.names.len() as u64 {
-        note(format_args!("and {more} other files of {name} are not loaded"));
+        all.push(format!("and {more} other files of {name} are not loaded"));
     }
     if file.has_relative_iris() {
-        note(format_args!(
-            "{name}: relative IRIs are relative to the URL of the file; `beam load --base IRI` changes that"
-        ));
+        all.push(format!("{name}: relative IRIs are relative to the URL of the file; `--base IRI` changes that"));
     }
-    let keys: Vec<String> = file.ignored_keys().iter().map(|key| format!("{key:?}")).collect();
+    let keys = Vec::from_iter(file.ignored_keys().iter().map(|key| format!("{key:?}"))).join(", ");
     if !keys.is_empty() {
-        note(format_args!(
-            "warning: {name}: keys and names that have no meaning in this JSON-LD were skipped with their values: {}",
-            keys.join(", ")
-        ));
+        all.push(format!("warning: {name}: keys and names that have no meaning in this JSON-LD were skipped with their values: {keys}"));
     }
+    all.extend(file.warnings().iter().map(|warning| format!("warning: {name}: {warning}")));
+    all
 }

@@ -3,7 +3,7 @@
 use crate::cli::database::DatabaseConnection;
 use crate::cli::logging::note;
 use crate::cli::plural::count;
-use crate::load::record::{Record, RecordFile, directory};
+use crate::load::record::{FilesHash, Record, RecordFile, directory};
 use anyhow::Result;
 use beam_client::{Client, LoadId, Version};
 use beam_rdf::batch::Mark;
@@ -21,6 +21,7 @@ pub struct Journal {
     /// None if the load can't go on after an interruption.
     file: Option<RecordFile>,
     record: Record,
+    files_hash: FilesHash,
     /// When the next commit is saved. The first one is saved at once, so that the rest of a load gets its name.
     save_at: Instant,
 }
@@ -43,7 +44,7 @@ impl Journal {
         let in_database = database.map(|name| format!(" {name}")).unwrap_or_default();
         let arguments = format!("{paths:?} {options:?} {authority:?}{in_database}");
         let file = directory().filter(|_| can_go_on).map(|directory| RecordFile::new(&directory, &arguments));
-        Journal { file, record: Record::default(), save_at: now }
+        Journal { file, record: Record::default(), files_hash: FilesHash::default(), save_at: now }
     }
 
     /// Continues an interrupted load, unless its files or the database have changed.
@@ -74,12 +75,7 @@ impl Journal {
         self.record.files
     }
 
-    /// The number of facts of the next file that are loaded.
-    pub fn facts(&self) -> u64 {
-        self.record.facts
-    }
-
-    /// The same with their hash; none at the beginning of a file.
+    /// The number of facts of the next file that are loaded, and their hash; none at the beginning of a file.
     pub fn place(&self) -> Option<(u64, String)> {
         Some((self.record.facts, self.record.facts_hash.clone())).filter(|(facts, _)| *facts > 0)
     }
@@ -113,12 +109,14 @@ impl Journal {
         }
     }
 
-    /// The first files are loaded.
+    /// The first files are loaded. That is saved with a later commit, or when the load stops.
     pub fn complete(&mut self, files: &[PathBuf]) {
+        if files.len() <= self.record.files {
+            return;
+        }
         if self.file.is_some() {
-            let noted = self.record.complete(files);
+            let noted = self.record.complete(files, &mut self.files_hash);
             self.check(noted);
-            self.save();
         }
         // Also without a record on disk, the next file must not be searched for the place of this one.
         self.restart_file();

@@ -1,10 +1,9 @@
 //! What a load has committed: the command that undoes it, and the JSON of `beam load`.
 
+use super::reading::Reading;
 use crate::cli::database::option_in_hints;
-use crate::cli::plural::count;
 use crate::cli::report::Report;
-use crate::load::skipped::Skipped;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use beam_client::{LoadId, Version};
 use serde_json::{Value, json};
 
@@ -23,9 +22,10 @@ impl Summary {
     }
 
     /// Prints the JSON, if that is wanted.
-    pub fn print(&self, report: Report, load: Option<LoadId>, skipped: &Skipped) -> Result<()> {
+    pub fn print(&self, report: Report, load: Option<LoadId>, reading: &Reading) -> Result<()> {
         let file = |(name, facts): &(String, u64)| json!({ "name": name, "facts": facts });
-        let (skipped, list) = skipped.finish()?.unzip();
+        let (skipped, list) = reading.finish_skipped()?.unzip();
+        let (repaired, repaired_list) = reading.finish_repaired()?.unzip();
         report.document(json!({
             "facts": self.facts(),
             "files": Value::from_iter(self.files.iter().map(file)),
@@ -34,16 +34,11 @@ impl Summary {
             "revert": load.map(revert_command),
             "skipped": skipped.unwrap_or(0),
             "skipped_list": list.map(|path| path.display().to_string()),
+            "repaired": repaired.unwrap_or(0),
+            "repaired_list": repaired_list.map(|path| path.display().to_string()),
         }));
         Ok(())
     }
-}
-
-pub fn name_skipped(skipped: &Skipped) -> Result<()> {
-    if let Some((skipped, path)) = skipped.finish().context("the list of what was skipped is incomplete")? {
-        eprintln!("skipped {}, listed in {}", count(skipped, "invalid part"), path.display());
-    }
-    Ok(())
 }
 
 pub fn say_how_to_undo(load: Option<LoadId>) {

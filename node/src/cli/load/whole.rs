@@ -1,12 +1,12 @@
 //! A load in one transaction: with `--replace`, and under shapes, which the files must keep as a whole.
 
 use super::found::Found;
+use super::reading::Reading;
 use super::summary::{Summary, name_in_history};
 use super::{Args, HOW_TO_SKIP, number_of_pipe, report_shapes};
 use crate::cli::plural::count;
 use crate::cli::shapes;
 use crate::load::replace::{Bulk, ReplaceError, add, replace};
-use crate::load::skipped::Skipped;
 use anyhow::{Context, Result, bail};
 use beam_client::{BulkTransaction, Client, ClientError, NamedLoad, Receipt, SHAPES_GRAPH};
 use beam_rdf::read::{Options, ReadError};
@@ -89,25 +89,25 @@ pub async fn run(
     args: &Args,
     client: &Client,
     load: &NamedLoad,
-    options: &Options,
+    reading: &Reading,
     files: &[PathBuf],
-    skipped: &Skipped,
 ) -> Result<Summary> {
+    let (options, mut found) = (&reading.options, Found::new(files.len()));
     let mut progress = Vec::new();
     let opened = RefCell::new(Vec::new());
     let files = files.iter().map(|path| {
-        let file = options.open(path, number_of_pipe(path, options, client))?;
-        progress.push((file.file().to_owned(), file.progress()));
+        let file = options.open(path, number_of_pipe(path, options, client.env()))?;
+        progress.push(file.progress());
         opened.borrow_mut().push((file.file().to_owned(), 0));
         Ok(file)
     });
     let mut unwritten = None;
-    let skip = |error: ReadError| match args.skip_invalid {
-        true => skipped.add(&error).map_err(|why| {
+    let skip = |error: ReadError| match &reading.skipped {
+        Some(skipped) => skipped.add(&error).map_err(|why| {
             unwritten = Some(why);
             error
         }),
-        false => Err(error),
+        None => Err(error),
     };
     let mut graphs = BTreeSet::new();
     let bulk = Noting { client, load, files: &opened, transaction: client.bulk().await?, graphs: &mut graphs };
@@ -119,7 +119,7 @@ pub async fn run(
         return Err(why).context("the list of what was skipped cannot be written; nothing was changed");
     }
     let (facts, version) = match loaded {
-        Err(ReplaceError::Read(error)) if error.skipped.is_some() && !args.skip_invalid => {
+        Err(ReplaceError::Read(error)) if error.skipped.is_some() && reading.skipped.is_none() => {
             bail!("{error}; nothing was changed. {HOW_TO_SKIP}")
         }
         Err(ReplaceError::Write(error)) if error.code() == Some(Code::TooLarge) && !args.replace => {
@@ -129,11 +129,11 @@ pub async fn run(
         loaded => loaded?,
     };
     let done = if args.replace { "replaced the graph by" } else { "validated and loaded" };
-    eprintln!("{done} {} at version {version}", count(facts, "fact"));
-    let mut found = Found::default();
-    for (name, progress) in &progress {
-        found.report(client, name, progress).await;
+    for ((name, facts), progress) in opened.borrow().iter().zip(&progress) {
+        found.add(name, progress, *facts, false);
     }
+    found.end(client).await;
+    eprintln!("{done} {} at version {version}", count(facts, "fact"));
     if !graphs.is_empty() {
         report_shapes(shapes::after_load(client, &graphs).await);
     }

@@ -175,7 +175,7 @@ impl OpenFile<'_> {
         // No row is skipped for a prefix that may have been declared before the position.
         let mut knows_prefixes = mark.bytes == 0;
         let skip = batch.checks.skip.clone().filter(|_| knows_prefixes);
-        let mut reader = self.resume(mark)?.with_checks(Checks { skip, ..batch.checks });
+        let mut reader = self.resume(mark)?.with_checks(Checks { skip, ..batch.checks.clone() });
         let mut blocks = 0;
         let next = loop {
             if batch.is_full() {

@@ -12,7 +12,7 @@ use crate::local::node_directory;
 use anyhow::{Context, Result, ensure};
 use beam_disk::private;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -96,12 +96,14 @@ impl State {
     /// Those of these files that were never loaded. It reports the others. It reads all that may have changed, so it blocks.
     pub fn unloaded(&self, files: Vec<PathBuf>) -> Result<Vec<(PathBuf, Source)>> {
         let (mut unloaded, mut unchanged) = (Vec::new(), 0);
+        let by_name = BTreeMap::from_iter(self.loaded.iter().rev().map(|source| (&source.name, source)));
+        let contents = BTreeSet::from_iter(self.loaded.iter().map(|source| &source.blake3));
         for file in files {
             let name = self.name_of(&file);
             let is_in_loaded_directory = self.directories.iter().any(|known| Path::new(&name).starts_with(known));
-            let before = self.loaded.iter().find(|source| source.name == name);
+            let before = by_name.get(&name).copied();
             let now = Source::read(&file, name, before).with_context(|| format!("cannot load {}", file.display()))?;
-            if self.loaded.iter().any(|source| source.blake3 == now.blake3) {
+            if contents.contains(&now.blake3) {
                 unchanged += 1;
             } else if before.is_some() {
                 note(format_args!(
@@ -125,9 +127,9 @@ impl State {
         Ok(unloaded)
     }
 
-    /// Notes that a file is loaded completely.
-    pub fn add(&mut self, source: Source) -> Result<()> {
-        self.loaded.push(source);
+    /// Notes that files are loaded completely.
+    pub fn add(&mut self, sources: Vec<Source>) -> Result<()> {
+        self.loaded.extend(sources);
         self.save()
     }
 

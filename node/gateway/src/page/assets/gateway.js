@@ -122,10 +122,11 @@ export async function emptiedBy(text, signal) {
  * @param {{graph?: string, replaces: boolean, onProgress: (sent: number, total: number) => void, signal: AbortSignal}} options
  * @returns {Promise<{version: string, facts: number, ignored_keys?: string[]}>}
  */
-export async function upload(files, { graph, replaces, onProgress, signal }) {
+export async function upload(files, { graph, replaces, options, onProgress, signal }) {
   const body = new FormData();
   for (const file of files) body.append("file", file);
-  const path = graph || replaces ? graphAddress(graph) : "store?dataset";
+  const target = graph || replaces ? graphAddress(graph) : "store?dataset";
+  const path = options.length > 0 ? `${target}&${new URLSearchParams(options)}` : target;
   const doubt = " If all of the upload was sent, it may have committed.";
   const request = { method: replaces ? "PUT" : "POST", headers: REPORT, body, signal, onProgress, doubt };
   return outcomeOf(await send(path, request, fetchWithProgress));

@@ -13,6 +13,8 @@ import { isIri } from "./syntax.js";
 import { toast } from "./toast.js";
 
 const LISTED_MAX = 5;
+/** The fields of the form that are parameters of `/store`. */
+const OPTIONS = ["odd-terms", "format", "encoding", "base", "blank-nodes", "context", "skip-invalid", "rdf-star"];
 
 /** @type {File[]} */
 let files = [];
@@ -93,6 +95,8 @@ async function send(form) {
     isSent = sent === total;
     showProgress(sent, total);
   };
+  // A form has no values while it is disabled.
+  const options = optionsOf(form);
   setBusy(true);
   try {
     const graph = form.target.value === "named" ? graphIri(form.graph.value.trim()) : undefined;
@@ -100,7 +104,7 @@ async function send(form) {
     const emptied = replaces ? [{ kind: graph ? "graph" : "default", iri: graph }] : [];
     if (!(await mayEmpty(emptied, { title: "Replace this graph?", verb: "Replace" }, signal))) return;
     showProgress(0, 1);
-    const outcome = await upload(files, { graph, replaces, onProgress, signal });
+    const outcome = await upload(files, { graph, replaces, options, onProgress, signal });
     await dataChanged();
     byId("upload").close();
     report(outcome);
@@ -114,11 +118,28 @@ async function send(form) {
   }
 }
 
-function report({ facts, ignored_keys: keys = [] }) {
+/** @returns {[string, string][]} The names and values of the options that are set, with one value for each line. */
+function optionsOf(form) {
+  const values = new FormData(form);
+  const lines = (name) => (values.get(name) ?? "").split("\n").map((line) => [name, line.trim()]);
+  return OPTIONS.flatMap(lines).filter(([, value]) => value !== "");
+}
+
+function report(outcome) {
+  const { facts, ignored_keys: keys = [], warnings = [], repaired = 0, skipped = 0 } = outcome;
   const done = `${count(facts, "fact")} uploaded`;
-  if (keys.length === 0) return toast(done);
-  const warning = `These keys and names have no meaning in the JSON-LD, and were skipped: ${keys.join(", ")}`;
-  ask(done, [html("p", { class: "notice" }, warning), html("div", { class: "buttons" }, html("button", {}, "Close"))]);
+  const ignored = `These keys and names have no meaning in the JSON-LD, and were skipped: ${keys.join(", ")}`;
+  const notices = [...(keys.length > 0 ? [ignored] : []), ...warnings].map((text) => html("p", { class: "notice" }, text));
+  if (repaired > 0) notices.push(...findings(`Repaired ${count(repaired, "odd term")}`, repaired, outcome.repairs));
+  if (skipped > 0) notices.push(...findings(`Skipped ${count(skipped, "invalid part")}`, skipped, outcome.skipped_parts));
+  if (notices.length === 0) return toast(done);
+  ask(done, [...notices, html("div", { class: "buttons" }, html("button", {}, "Close"))]);
+}
+
+function findings(title, all, first) {
+  const cut = all > first.length ? `. These are the first ${first.length}` : "";
+  const items = first.map((message) => html("li", {}, message));
+  return [html("p", { class: "notice" }, `${title}${cut}:`), html("ul", { class: "findings", tabindex: 0 }, items)];
 }
 
 function graphIri(text) {

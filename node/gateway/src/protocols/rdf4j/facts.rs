@@ -9,6 +9,7 @@ use crate::http::problem::{Malformed, Problem};
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::upload::{Forward, Upload, Uploaded};
 use beam_client::Graphs;
+use beam_rdf::isomorphism::has_blank_node;
 use beam_rdf::read::{Format, Quad};
 use beam_wire::Term;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
@@ -24,6 +25,8 @@ pub enum Labels {
     New,
     /// They name the nodes of the database.
     Stored,
+    /// The same, in facts that are to be deleted.
+    Deleted,
 }
 
 impl Labels {
@@ -43,18 +46,18 @@ pub fn read<'e>(
     uploaded: &'e mut Uploaded,
 ) -> Result<BoxStream<'e, Result<Batch, Problem>>, Problem> {
     let upload = Upload::of(exchange, body)?;
-    let loses_labels = labels == Labels::Stored && is_rdf_xml(exchange);
-    let keeps_labels = labels == Labels::Stored && !loses_labels;
+    let loses_labels = labels != Labels::New && is_rdf_xml(exchange);
+    let keeps_labels = labels != Labels::New && !loses_labels;
     let (batches, mut parsed) = mpsc::channel(1);
-    let forward =
-        Forward { base: base_iri(exchange)?.or_else(|| own_graph(exchange, selection)), keeps_labels, batches };
+    let base = base_iri(exchange)?.or_else(|| own_graph(exchange, selection));
+    let forward = Forward { base, keeps_labels, is_for_deleting: labels == Labels::Deleted, batches };
 
     let parsing = stream::once(async move {
         *uploaded = upload.forward(&forward).await.map_err(|problem| problem.about(Malformed::Data))?;
         Ok(Batch::new())
     });
     let checked = stream::poll_fn(move |context| parsed.poll_recv(context)).map(move |quads: Vec<Quad>| {
-        if loses_labels && quads.iter().any(has_blank_node) {
+        if loses_labels && quads.iter().any(|quad| has_blank_node(&quad.fact, None)) {
             let detail = "RDF/XML cannot name the blank nodes of the database: send another format";
             return Err(Problem::invalid(detail).about(Malformed::Data));
         }
@@ -93,14 +96,4 @@ fn own_graph(exchange: &Exchange<'_>, selection: &Selection) -> Option<String> {
 fn is_rdf_xml(exchange: &Exchange<'_>) -> bool {
     let Some(declared) = body::media_type(&exchange.head.headers) else { return false };
     GRAPHS.iter().any(|(known, format)| *format == Format::RdfXml && essence(known) == declared.essence_str())
-}
-
-fn has_blank_node(quad: &Quad) -> bool {
-    fn is_or_has(term: &Term) -> bool {
-        match term {
-            Term::Triple(parts) => parts.iter().any(is_or_has),
-            term => matches!(term, Term::Blank(_)),
-        }
-    }
-    quad.fact.iter().any(is_or_has)
 }

@@ -11,7 +11,7 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key::fingerprint;
 use crate::pipeline::precondition::Subject;
 use crate::pipeline::read::{Wanted, resolve};
-use crate::pipeline::upload::Uploaded;
+use crate::pipeline::upload::{self, Findings, Uploaded};
 use crate::pipeline::write::{Change, Draft, Facts, Gathered, write};
 use crate::protocols::sparql;
 use crate::rights::Right;
@@ -159,18 +159,21 @@ pub async fn upload(exchange: &Exchange<'_>, select: Select, body: Incoming) -> 
     let selection = select(exchange)?;
     if exchange.head.method == Method::PUT {
         // With a misspelt parameter, it would replace all facts.
-        exchange.parameters.only(&[graph_parameters(exchange), &UPLOAD_PARAMETERS].concat())?;
+        let options = Vec::from_iter(upload::PARAMETERS.into_iter().filter(|name| *name != "context"));
+        exchange.parameters.only(&[graph_parameters(exchange), &UPLOAD_PARAMETERS, &options].concat())?;
         if selection.graphs.is_empty() {
             exchange.caller.require(Right::WriteAll)?;
         }
     }
     selection.graphs.iter().try_for_each(|graph| exchange.may_write(graph.as_ref()))?;
 
-    let mut statements = Statements { exchange, selection, body };
+    let mut statements = Statements { exchange, selection, body, findings: Findings::default() };
     let written = write(exchange, Change::Facts(Subject::Database, &mut statements)).await?;
     let (version, facts) = (written.committed.version, written.committed.record.map(|record| record.facts));
+    let report = json!({ "version": version.to_string(), "facts": facts });
     Ok(written.label(match exchange.wants_representation() {
-        true => json(&json!({ "version": version.to_string(), "facts": facts })),
+        _ if statements.findings.has_changes() => json(&statements.findings.add_to(report)),
+        true => json(&report),
         false => empty(StatusCode::NO_CONTENT),
     }))
 }
@@ -180,6 +183,7 @@ struct Statements<'e> {
     exchange: &'e Exchange<'e>,
     selection: Selection,
     body: Incoming,
+    findings: Findings,
 }
 
 impl Facts for Statements<'_> {
@@ -209,6 +213,7 @@ impl Facts for Statements<'_> {
                 tokio::task::yield_now().await;
             }
             drop(batches);
+            self.findings = uploaded.findings.clone();
 
             let request = request(exchange, selection, &uploaded);
             Ok(Gathered { request, facts: count, prefixes: uploaded.prefixes, ..Gathered::default() })

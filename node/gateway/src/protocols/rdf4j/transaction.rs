@@ -212,10 +212,10 @@ async fn edit(
     exchange.caller.require(Right::Write)?;
     // A misspelt `context` would make a delete reach all graphs.
     if action == Action::Delete {
-        exchange.parameters.only(&["action", "context", "baseURI", "preserveNodeId", "timeout"])?;
+        exchange.parameters.only(&["action", "context", "baseURI", "preserveNodeId", "rdf-star", "timeout"])?;
     }
     let selection = Selection::of_parameters(exchange)?;
-    let labels = if action == Action::Delete { Labels::Stored } else { Labels::of(exchange)? };
+    let labels = if action == Action::Delete { Labels::Deleted } else { Labels::of(exchange)? };
     let mut uploaded = Uploaded::default();
     let batches = facts::read(exchange, body, labels, &selection, &mut uploaded)?;
 
@@ -223,7 +223,9 @@ async fn edit(
     let transaction = exchange.client_within(exchange.caller.limits.transfer_timeout).resume_transaction(key);
     transaction.edit(&exchange.caller.scope(), edits).await?;
     exchange.record.rows(uploaded.facts);
-    Ok(empty(StatusCode::OK))
+    let is_reported = exchange.wants_representation() || uploaded.findings.has_changes();
+    let report = serde_json::json!({ "facts": uploaded.facts, "ignored_keys": uploaded.ignored_keys });
+    Ok(if is_reported { crate::http::body::json(&uploaded.findings.add_to(report)) } else { empty(StatusCode::OK) })
 }
 
 /// The edits for the facts of an ADD or a DELETE, if the caller may write the graphs that they name.

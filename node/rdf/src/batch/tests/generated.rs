@@ -9,7 +9,7 @@ use beam_wire::settings::{DEFAULT_GRAPH, SHAPES_GRAPH};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 
@@ -110,8 +110,11 @@ async fn in_parallel(env: &Env, quads: Quads, facts_max: usize) -> (Content, Vec
     let batches = batches(quads, facts_max).divert_shapes(to_shapes).skip_invalid(report);
     let batches: Vec<Batch> = batches.in_parallel(env).map(Result::unwrap).collect().await;
 
-    let mut content =
-        Content { shapes: shapes.iter().collect(), errors: errors.iter().collect(), ..Content::default() };
+    let mut content = Content {
+        shapes: shapes.iter().map(|(_, quad)| quad).collect(),
+        errors: errors.iter().collect(),
+        ..Content::default()
+    };
     let ends = batches.iter().map(|batch| batch.end.clone()).collect();
     for batch in batches {
         assert!(batch.read <= facts_max as u64);
@@ -158,8 +161,59 @@ async fn threads_change_no_fact_no_label_and_no_place_of_an_error() {
         assert_eq!(rest.skip_to(mark.facts, &mark.hash), Ok(true), "seed {seed}");
         let last = rest.in_parallel(&env).map(|batch| batch.unwrap().end).collect::<Vec<_>>().await.pop();
         assert_eq!(last.as_ref().unwrap_or(mark).hash, ends.last().unwrap().hash, "seed {seed}");
-        assert_eq!(Vec::from_iter(shapes), expected.shapes, "seed {seed}");
+        assert_eq!(Vec::from_iter(shapes.iter().map(|(_, quad)| quad)), expected.shapes, "seed {seed}");
     }
     assert!(errors > 100, "{errors}");
     assert!(!sizes.never_reached().contains(&Size::TurtleBytes));
+}
+
+/// The facts of the batches, and the number that each file has in them.
+fn gathered(batches: impl Iterator<Item = Batch>) -> (BTreeSet<Quad>, BTreeMap<usize, u64>) {
+    let (mut facts, mut counts) = (BTreeSet::new(), BTreeMap::new());
+    for batch in batches {
+        assert_eq!(batch.files.iter().map(|(_, facts)| facts).sum::<u64>(), batch.builder.len() as u64);
+        batch.files.iter().for_each(|(file, facts)| *counts.entry(*file).or_default() += facts);
+        let Transact { terms, inserts, .. } = transact(batch);
+        let term = |number: u32| terms[number as usize].clone();
+        let quad = |FactRef { subject, predicate, object, graph }| Quad {
+            fact: [subject, predicate, object].map(term),
+            graph: graph.map(term),
+        };
+        facts.extend(inserts.into_iter().map(quad));
+    }
+    (facts, counts)
+}
+
+#[test]
+fn batches_span_files_but_an_error_costs_no_fact_of_an_earlier_file() {
+    let home = tempfile::tempdir().unwrap();
+    for seed in 0..100 {
+        let mut chance = StdRng::seed_from_u64(seed);
+        let failing = chance.random_range(1..60);
+        let write = |number: usize| {
+            let path = home.path().join(format!("{seed}-{number}.{}", ["nt", "ttl"].choose(&mut chance).unwrap()));
+            let facts = (0..chance.random_range(0..8)).map(|fact| format!("_:b <urn:file:{number}> \"{fact}\" .\n"));
+            let text = String::from_iter(facts) + if number == failing { "<urn:oops> .\n" } else { "" };
+            std::fs::write(&path, text).map(|()| path).unwrap()
+        };
+        let paths = Vec::from_iter((0..40).map(write));
+        let open = |path: &std::path::Path| Options::default().open(path, None);
+
+        let others = paths.clone().into_iter().skip(1).map(move |path| open(&path));
+        let (all, errors): (Vec<_>, Vec<_>) =
+            batches(open(&paths[0]).unwrap(), 50).followed_by(others).partition(Result::is_ok);
+        assert!(all.len() <= 7, "seed {seed}: {} batches", all.len());
+        let errors = Vec::from_iter(errors.into_iter().map(Result::unwrap_err));
+        assert_eq!(errors.first().map(|error| error.file), Some(failing).filter(|failing| *failing < paths.len()));
+
+        let (facts, counts) = gathered(all.into_iter().map(Result::unwrap));
+        let mut expected = BTreeSet::new();
+        for (number, path) in paths.iter().enumerate().take(failing + 1) {
+            let taken = errors.first().filter(|_| number == failing).map_or(usize::MAX, |error| error.taken as usize);
+            let own = Vec::from_iter(open(path).unwrap().take(taken).map(Result::unwrap));
+            assert_eq!(counts.get(&number).copied().unwrap_or(0), own.len() as u64, "seed {seed}, file {number}");
+            expected.extend(own);
+        }
+        assert_eq!(facts, expected, "seed {seed}");
+    }
 }

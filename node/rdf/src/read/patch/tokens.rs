@@ -3,6 +3,7 @@
 use crate::convert::beginning;
 use crate::label::from_foreign;
 use crate::read::{Allowance, BUFFER_BYTES, too_large};
+use crate::star;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::term::{DEPTH_MAX, Direction, Term, TermError, XSD};
 use memchr::{memchr, memchr2, memchr3};
@@ -162,11 +163,20 @@ impl Tokens {
         self.term_below(prefixes, DEPTH_MAX)
     }
 
+    /// Takes the object of `rdf:reifies`. That predicate shows RDF 1.2, so `<< … >>` is the earlier spelling of a triple term.
+    pub fn reified(&mut self, prefixes: &BTreeMap<String, String>) -> Result<Term, Stop> {
+        if !matches!(self.peek()?.as_bytes(), [b'<', b'<', next, ..] if *next != b'(') {
+            return self.term(prefixes);
+        }
+        Ok(Term::Triple(Box::new(self.triple(["<<", ">>"], prefixes, DEPTH_MAX)?)))
+    }
+
     fn term_below(&mut self, prefixes: &BTreeMap<String, String>, depth: usize) -> Result<Term, Stop> {
         match self.peek()?.as_bytes() {
-            [b'<', b'<', b'(', ..] => self.triple(["<<(", ")>>"], prefixes, depth),
-            // Jena wrote triple terms like this before RDF 1.2.
-            [b'<', b'<', ..] => self.triple(["<<", ">>"], prefixes, depth),
+            [b'<', b'<', b'(', ..] => {
+                self.triple(["<<(", ")>>"], prefixes, depth).map(|parts| Term::Triple(Box::new(parts)))
+            }
+            [b'<', b'<', ..] => star::reifier(&self.triple(["<<", ">>"], prefixes, depth)?).map_err(Stop::Invalid),
             [b'<', ..] => {
                 let iri = self.iri()?;
                 Ok(match iri.strip_prefix("_:") {
@@ -184,7 +194,7 @@ impl Tokens {
         [open, close]: [&str; 2],
         prefixes: &BTreeMap<String, String>,
         depth: usize,
-    ) -> Result<Term, Stop> {
+    ) -> Result<[Term; 3], Stop> {
         let depth = depth.checked_sub(1).ok_or(TermError::Depth)?;
         self.at += open.len();
 
@@ -195,7 +205,7 @@ impl Tokens {
         predicate.can_be_predicate()?;
         let object = self.term_below(prefixes, depth)?;
         self.expect(close)?;
-        Ok(Term::Triple(Box::new([subject, predicate, object])))
+        Ok([subject, predicate, object])
     }
 
     /// Takes a text in angle brackets.

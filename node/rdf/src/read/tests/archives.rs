@@ -11,7 +11,7 @@ const XML: &str = "<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#' 
                    <r:Description r:nodeID='b'><x:p>o</x:p></r:Description></r:RDF>";
 const JSON: &str = r#"{"@id": "_:b", "x:p": "o"}"#;
 
-fn zipped(members: &[(&str, &[u8])]) -> Vec<u8> {
+pub(super) fn zipped(members: &[(&str, &[u8])]) -> Vec<u8> {
     let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
     for (name, content) in members {
         archive.start_file(*name, SimpleFileOptions::default()).unwrap();

@@ -56,7 +56,7 @@ fn what_is_not_json_ld_has_the_place_of_its_node() {
     let text = format!("{{\"@context\": {{\"@version\": 3}}, \"@graph\": [{nodes},\n  {{\"@id\": 1}},\n{nodes}]}}");
     let (facts, errors, _) = read_all(&text);
     assert_eq!(facts, 40);
-    assert_begin(&errors, &["data:1:1: The only supported @version", "data:21:3: @id value must be a string"]);
+    assert_begin(&errors, &["data:1:27: the only supported @version", "data:21:11: the value of @id must be a string"]);
 }
 
 #[test]
@@ -105,25 +105,55 @@ fn json_without_facts_is_an_error_unless_it_says_that_its_graph_is_empty() {
     assert!(file.next().is_none() && file.progress().is_only_context());
 }
 
-#[test]
-fn a_file_stands_for_a_context_on_the_web() {
-    let home = tempfile::tempdir().unwrap();
-    let file = |name: &str, text: &str| {
-        std::fs::write(home.path().join(name), text).unwrap();
-        home.path().join(name)
-    };
-    let data = file("data.jsonld", "{\n\"@context\": \"https://example.org\", \"@id\": \"urn:a\", \"name\": \"A\"}");
-    let outer = ("https://example.org/".to_owned(), file("outer.json", r#"{"@context": "https://example.org/inner"}"#));
-    let inner = file("inner.json", r#"{"@context": {"e": "http://example.org/e#", "name": "e:name"}}"#);
-    let inner = ("https://example.org/inner".to_owned(), inner);
-    let open = |contexts| Options { contexts, ..Options::default() }.open(&data, Some(1)).unwrap();
+fn facts_of(text: &str) -> Vec<String> {
+    facts(text, Format::JsonLd).unwrap_or_else(|error| panic!("{error}"))
+}
 
-    let error = open([outer.clone()].into()).next().unwrap().unwrap_err();
-    assert!(error.message.contains("--context https://example.org/inner=FILE"), "{error}");
-    assert_eq!((error.line, error.skipped), (Some(2), None), "without its context, nothing of it has a meaning");
-    let mut quads = open([outer, inner].into());
-    assert_eq!(quads.next().unwrap().unwrap().fact[1], Term::Iri("http://example.org/e#name".into()));
-    assert_eq!(quads.progress().prefixes(), [("e".to_owned(), "http://example.org/e#".to_owned())]);
+#[test]
+fn references_lose_their_dot_segments_as_in_turtle() {
+    let json = r#"{"@context": {"@base": "http://a.example/x/../y/"}, "@id": "j", "urn:p": [{"@id": "//b.example/c/../d"}, {"@id": "urn:./k"}]}"#;
+    let expected = ["<http://a.example/y/j> <urn:p> <http://b.example/d>", "<http://a.example/y/j> <urn:p> <urn:./k>"];
+    assert_eq!(facts_of(json), expected);
+    let turtle = "@base <http://a.example/x/../y/> . <j> <urn:p> <//b.example/c/../d>, <urn:./k> .";
+    assert_eq!(facts(turtle, Format::Turtle).unwrap(), expected);
+}
+
+#[test]
+fn the_context_of_a_type_holds_in_an_index_map_but_not_in_another_node() {
+    let text = r#"{"@context": {"@vocab": "urn:outer:", "map": {"@container": "@index"}, "T": {"@context": {"p": "urn:inner"}}},
+        "@id": "urn:a", "@type": "T", "map": {"key": {"@id": "urn:b", "p": 1}}, "other": {"@id": "urn:c", "p": 1}}"#;
+    let starts = |start: &str| facts_of(text).iter().any(|fact| fact.starts_with(start));
+    assert!(starts("<urn:b> <urn:inner>") && starts("<urn:c> <urn:outer:p>"), "{:?}", facts_of(text));
+}
+
+#[test]
+fn numbers_keep_all_their_digits() {
+    let text =
+        r#"{"@id": "urn:a", "urn:p": [12345678901234567890, 1.50, 1.0e2, -0, 1e21, 0.1234567890123456789, -25e-4]}"#;
+    let values = Vec::from_iter(
+        facts_of(text).iter().map(|fact| fact[16..].replace("^^<http://www.w3.org/2001/XMLSchema#", " ")),
+    );
+    let expected = [
+        r#""-2.5E-3" double>"#,
+        r#""0" integer>"#,
+        r#""1.0E21" double>"#,
+        r#""1.234567890123456789E-1" double>"#,
+        r#""1.5E0" double>"#,
+        r#""100" integer>"#,
+        r#""12345678901234567890" integer>"#,
+    ];
+    assert_eq!(values, expected);
+}
+
+#[test]
+fn a_protected_term_is_redefined_only_by_the_context_of_a_property() {
+    let read = |node: &str| {
+        let context = r#"{"@protected": true, "p": "urn:p", "open": {"@id": "urn:open", "@context": {"p": "urn:q"}}}"#;
+        read_all(&format!(r#"{{"@context": {context}, "urn:in": {node}}}"#)).1
+    };
+    assert!(read(r#"{"open": {"p": 1}}"#).is_empty() && read(r#"{"@context": {"p": "urn:p"}, "p": 1}"#).is_empty());
+    assert!(read(r#"{"@context": {"p": "urn:q"}, "p": 1}"#)[0].contains("is protected"));
+    assert!(read(r#"{"@context": null, "urn:p": 1}"#)[0].contains("protected terms"));
 }
 
 #[test]

@@ -101,40 +101,39 @@ fn rdf_xml_that_expands_beyond_the_memory_is_refused() {
         format!("<r:RDF {RDF} xmlns:e='urn:e:' {root}><r:Description {node}>{content}</r:Description></r:RDF>")
     };
     let (namespace, base) = (format!("xmlns:p='{long}'"), format!("xml:base='http://a/{long}/'"));
+    let laughs = each(9, |n| format!("<!ENTITY e{} '{}'>", n + 1, format!("&e{n};").repeat(10)));
     let within = |kind: &str, content: &str| format!("<e:p r:parseType='{kind}'>{}</e:p>", content.repeat(2000));
     let cases = [
-        ("elements", document(&namespace, "", "<p:a/>".repeat(2000))),
         ("attributes", document(&namespace, &each(2000, |n| format!(" p:a{n}=''")), String::new())),
-        ("a subject", document("", &format!("r:about='{long}'"), "<e:a/>".repeat(2000))),
-        ("a language", document(&format!("xml:lang='x{}'", "-a".repeat(10_000)), "", "<e:a/>".repeat(2000))),
-        ("a collection", document(&base, "", within("Collection", "<e:A r:about=''/>"))),
-        ("a triple", document(&namespace, "", within("Triple", "<p:A/>"))),
-        ("a literal", document(&namespace, "", within("Literal", "<b/>"))),
-        ("a hidden literal", document(&namespace, "", within("&#76;iteral", "<b/>"))),
+        ("open elements", document(&namespace, "", "<p:a><r:Description>".repeat(2000))),
+        ("open bases", document(&base, "", "<e:a xml:base='b/'><r:Description>".repeat(2000))),
+        ("a collection", document(&base, "", within("Collection", "<r:Description r:about=''/>"))),
+        ("a literal", document(&namespace, "", within("Literal", "<p:b/>"))),
+        ("a hidden literal", document(&namespace, "", within("&#76;iteral", "<p:b/>"))),
         (
-            "an entity",
-            format!("<!DOCTYPE r [<!ENTITY n \"{long}\">]>{}", document("xmlns:p='&n;'", "", "<p:a/>".repeat(2000))),
+            "elements in entities",
+            format!("<!DOCTYPE r [<!ENTITY e0 '<e:a/>'>{}]>{}", laughs, document("", "", "&e9;".into())),
+        ),
+        (
+            "defaults",
+            format!("<!DOCTYPE r [<!ATTLIST e:a xmlns:p CDATA '{long}'>]>{}", document("", "", "<e:a/>".repeat(2000))),
         ),
     ];
     for (name, text) in cases {
         assert_too_large(name, text, Format::RdfXml);
     }
-    let many = format!("<r:RDF {RDF} {namespace}>{}</r:RDF>", "<p:A/>".repeat(1000));
-    assert_eq!(upload(many, Format::RdfXml, &allowance()), Ok(1000));
+    assert_eq!(upload(document(&namespace, "", "<p:a/>".repeat(2000)), Format::RdfXml, &allowance()), Ok(2000));
 }
 
 #[test]
-fn the_depth_the_attributes_and_the_tags_of_rdf_xml_have_limits() {
+fn triple_terms_and_tags_of_rdf_xml_have_limits_but_nesting_has_none() {
     let says = |content: String| {
         quads(format!("<r:RDF {RDF} xmlns='urn:e:'>{content}</r:RDF>"), Format::RdfXml).unwrap_err().message
     };
-    assert!(says("<A><p>".repeat(20_000)).contains("deeper than 10000"));
-    assert!(says("<A><p r:parseType='Tripl&#101;'>".repeat(100)).contains("deeper than 64"));
-    assert!(says(format!("<A{}/>", each(5000, |n| format!(" r:_{n}=''")))).contains("4096 attributes"));
-    assert!(says(each(5000, |n| format!("<A xmlns:p{n}='urn:'>"))).contains("4096 attributes or namespaces"));
+    assert!(says("<A r:version='1.2'><p r:parseType='Tripl&#101;'>".repeat(100)).contains("deeper than 64"));
     assert!(says(format!("<!--{}-->", " ".repeat(2 * tiny(Size::FilePartBytes)))).contains("comment has more than"));
-    let list = format!("<r:RDF {RDF} xmlns='urn:e:'>{}{}</r:RDF>", "<A><p>".repeat(500), "</p></A>".repeat(500));
-    assert_eq!(quads(list, Format::RdfXml).unwrap().len(), 1000);
+    let list = format!("<r:RDF {RDF} xmlns='urn:e:'>{}{}</r:RDF>", "<A><p>".repeat(20_000), "</p></A>".repeat(20_000));
+    assert_eq!(quads(list, Format::RdfXml).unwrap().len(), 40_000);
 }
 
 #[test]
@@ -153,9 +152,13 @@ fn json_ld_that_expands_beyond_the_memory_is_refused() {
         ("a spelled keyword", node(r#"{"@vocab": "@"}"#, &format!(r#""urn:p": {ones}, "id": "{long}""#))),
         ("a property", node("{}", &format!(r#""{long}": {ones}"#))),
         ("many contexts", node(&format!("[{}{{}}]", r#"{"@vocab": "xxxxxxxx"},"#.repeat(5000)), &property)),
-        ("a scoped context", node(&scoped, &format!(r#""s": {ones}"#))),
-        ("a scoped type", node(&scoped, &format!(r#""urn:p": [{}1]"#, r#"{"@type": "s"},"#.repeat(2000)))),
-        ("nested contexts", node(&scoped, &format!(r#""s": {}1{}"#, r#"{"s": "#.repeat(100), "}".repeat(100)))),
+        (
+            "contexts of nodes",
+            node(
+                &scoped,
+                &format!(r#""s": [{}1]"#, format!(r#"{{"@context": [{}{{}}]}},"#, "{},".repeat(20)).repeat(2000)),
+            ),
+        ),
     ];
     for (name, text) in cases {
         assert_too_large(name, text, Format::JsonLd);

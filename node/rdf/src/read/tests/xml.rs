@@ -1,7 +1,6 @@
 //! RDF/XML as other programs write it.
 
 use super::*;
-use oxrdfxml::RdfXmlParser;
 
 const RDF: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
 
@@ -39,42 +38,84 @@ fn other_encodings_are_read() {
     assert_eq!(facts(latin.to_vec(), Format::RdfXml), Ok(vec!["<urn:a> <urn:e:p> \"café\"".to_owned()]));
 }
 
-/// Files without anything unusual give what the library alone gives.
-#[test]
-fn valid_files_are_read_as_by_the_library() {
-    let content = [
-        "<rdf:Description rdf:about=\"urn:a\" e:p=\"1\"><e:q rdf:resource=\"urn:b\"/><e:r rdf:nodeID=\"n\"/></rdf:Description>",
-        "<e:Class rdf:ID=\"id\"><e:p rdf:ID=\"statement\">x</e:p><e:p rdf:datatype=\"urn:type\"/></e:Class>",
-        "<rdf:Seq rdf:nodeID=\"n\"><rdf:li>1</rdf:li><rdf:li><e:Inner><e:p>2</e:p></e:Inner></rdf:li></rdf:Seq>",
-        "<rdf:Description rdf:about=\"#b\" xml:base=\"http://base/x\"><e:p rdf:parseType=\"Collection\"><e:A/><e:B/></e:p></rdf:Description>",
-        "<rdf:Description><e:p rdf:parseType=\"Resource\"><e:q xml:lang=\"de\">x</e:q></e:p></rdf:Description>",
-    ];
-    let expected = |text: &str| {
-        let parser = RdfXmlParser::new().with_base_iri("http://base/").unwrap().for_slice(text);
-        let mut facts: Vec<String> = parser.map(|triple| without_labels(&triple.unwrap().to_string())).collect();
-        facts.sort_unstable();
-        facts
-    };
-    let found = |text: &str| {
-        let options = Options { base: Some("http://base/".into()), sizes: Sizes::tiny(), ..Options::default() };
-        let input = io::Cursor::new(text.to_owned());
-        let quads = read_with(&options, input, Format::RdfXml).unwrap();
-        let fact = |quad: Quad| without_labels(&convert::to_quad(&quad).unwrap().to_string());
-        let mut facts: Vec<String> = quads.map(|quad| fact(quad.unwrap_or_else(|error| panic!("{error}")))).collect();
-        facts.sort_unstable();
-        facts
-    };
-    for text in content.iter().map(|one| document(one)).chain([document(&content.concat())]) {
-        assert_eq!(found(&text), expected(&text));
-    }
-    let alone = format!("<e:Class xmlns:rdf=\"{RDF}\" xmlns:e=\"urn:e:\" rdf:about=\"urn:a\"><e:p>x</e:p></e:Class>");
-    assert_eq!(found(&alone), expected(&alone));
-    let entities = format!("<!DOCTYPE rdf:RDF [<!ENTITY e \"urn:e:\">]>{}", document("<e:A rdf:about=\"&e;a\"/>"));
-    assert_eq!(found(&entities), expected(&entities));
+fn with_doctype(declarations: &str, content: &str) -> Result<Vec<String>, String> {
+    let text = document(content).replacen('\n', &format!("<!DOCTYPE rdf:RDF [{declarations}]>"), 1);
+    let options = Options { base: Some("http://base/x/y".into()), ..Options::default() };
+    let quads: Result<Vec<Quad>, _> = read_with(&options, io::Cursor::new(text), Format::RdfXml).unwrap().collect();
+    let quads = quads.map_err(|error| error.to_string())?;
+    Ok(quads.iter().map(|quad| convert::to_quad(quad).unwrap().to_string()).collect())
 }
 
-fn without_labels(fact: &str) -> String {
-    fact.split(' ').map(|term| if term.starts_with("_:") { "[]" } else { term }).collect::<Vec<_>>().join(" ")
+#[test]
+fn only_the_first_real_declaration_of_an_entity_counts() {
+    for declarations in [
+        r#"<!ENTITY b "urn:new:"> <!-- <!ENTITY b "urn:old:"> -->"#,
+        r#"<!-- a -> b, it's <!ENTITY b "urn:old:"> ]> --><!ENTITY b 'urn:new:'>"#,
+        r#"<!ENTITY b "urn:new:"><!ENTITY b "urn:old:">"#,
+        r#"<!ENTITY b "urn:new:"><!ENTITY % b "urn:old:">"#,
+        r#"<!ENTITY b "&later;new:"><!ENTITY later "urn:"><!ENTITY c "a > b <!ENTITY b 'urn:old:'>">"#,
+        r#"<!ENTITY % all "<!ENTITY b 'urn:new:'>"> %all;"#,
+    ] {
+        let facts = with_doctype(declarations, r#"<rdf:Description rdf:about="&b;a" e:p="1"/>"#);
+        assert_eq!(facts, Ok(vec![r#"<urn:new:a> <urn:e:p> "1"@en"#.to_owned()]), "{declarations}");
+    }
+}
+
+#[test]
+fn a_base_is_relative_to_the_outer_one_and_old_names_need_no_prefix() {
+    let content =
+        r#"<rdf:Description xml:base="sub/" about="a" type="T"><e:p xml:base="" resource="../b"/></rdf:Description>"#;
+    let expected = [
+        format!("<http://base/x/sub/a> <{RDF}type> <http://base/x/sub/T>"),
+        "<http://base/x/sub/a> <urn:e:p> <http://base/x/b>".into(),
+    ];
+    assert_eq!(with_doctype("", content).unwrap(), expected);
+}
+
+#[test]
+fn external_entities_are_not_read() {
+    let home = tempfile::tempdir().unwrap();
+    let file = home.path().join("other.xml");
+    std::fs::write(&file, "<!ENTITY t 'from the file'>").unwrap();
+    let content = "<rdf:Description rdf:about='urn:a'><e:p>&t;</e:p></rdf:Description>";
+    for declarations in
+        ["<!ENTITY t SYSTEM 'FILE'>", "<!ENTITY % f SYSTEM 'FILE'> %f; <!ENTITY t 'perhaps overridden'>"]
+    {
+        let error = with_doctype(&declarations.replace("FILE", file.to_str().unwrap()), content).unwrap_err();
+        assert!(error.contains("&t;") && error.contains("which Beam does not read"), "{error}");
+    }
+}
+
+#[test]
+fn what_the_grammar_forbids_is_an_error_with_its_reason() {
+    for (content, reason) in [
+        ("<e:A rdf:resource='urn:a'/>", "a node cannot have the attribute rdf:resource"),
+        ("<e:A><e:p rdf:about='urn:a'/></e:A>", "a property cannot have the attribute rdf:about"),
+        ("<e:A><e:p rdf:parseType='Literal' rdf:resource='urn:a'/></e:A>", "cannot have the attribute rdf:resource"),
+        ("<e:A><e:p rdf:parseType='Resource' e:q='1'/></e:A>", "cannot have the attribute e:q"),
+        ("<e:A><e:p><e:B/><e:C/></e:p></e:A>", "has its value already"),
+        ("<e:A><e:p>text<e:B/></e:p></e:A>", "text or a node"),
+        ("<e:A rdf:about='urn:a' about='urn:b'/>", "twice"),
+        ("<e:A name='a'/>", "namespaces are required"),
+        ("<rdf:li/>", "where a node is expected"),
+        ("<e:A><e:p>a & b</e:p></e:A>", "write it as &amp;"),
+        ("&open;", "ends within a tag or an element"),
+        ("<e:A e:p='&loop;'/>", "refers to itself"),
+    ] {
+        let error = with_doctype("<!ENTITY open '<e:A>'><!ENTITY loop '&loop;'>", content).unwrap_err();
+        assert!(error.starts_with("data:2:") && error.contains(reason), "{content}: {error}");
+    }
+}
+
+#[test]
+fn triple_terms_and_directions_need_the_version_that_has_them() {
+    let content = r#"<rdf:Description rdf:about="urn:a" VERSION xmlns:its="http://www.w3.org/2005/11/its" its:dir="rtl">
+        <e:p rdf:parseType="Triple"><rdf:Description rdf:about="urn:s" e:q="1"/></e:p><e:p rdf:annotation="urn:r">2</e:p></rdf:Description>"#;
+    let read = |version| with_doctype("", &content.replace("VERSION", version)).unwrap();
+    let annotation = |tag| format!(r#"<urn:r> <{RDF}reifies> <<( <urn:a> <urn:e:p> "2"@{tag} )>>"#);
+    let triple = r#"<urn:a> <urn:e:p> <<( <urn:s> <urn:e:q> "1"@en--rtl )>>"#;
+    assert_eq!(read("rdf:version='1.2'"), [triple, &annotation("en--rtl"), r#"<urn:a> <urn:e:p> "2"@en--rtl"#]);
+    assert_eq!(read(""), [&annotation("en"), r#"<urn:a> <urn:e:p> "2"@en"#]);
 }
 
 #[test]
@@ -124,7 +165,7 @@ fn what_is_no_rdf_xml_is_refused_at_once() {
     let cut = document("<e:A/>").replace("</rdf:RDF>", "");
     assert!(says(&cut).contains("the file ends before its last end tag"));
     assert!(says(&document("<e:A/>").repeat(2)).contains("another document follows"));
-    let deep = document(&"<e:A><e:p rdf:parseType=\"Triple\">".repeat(2000));
+    let deep = document(&"<e:A rdf:version='1.2'><e:p rdf:parseType=\"Triple\">".repeat(2000));
     assert!(says(&deep).contains("nested deeper than 64"));
 }
 
@@ -140,8 +181,9 @@ fn entities_do_not_grow_without_limit() {
         facts(text.replacen('\n', &format!("<!DOCTYPE r [<!ENTITY e0 \"x\">{nested}]>"), 1), Format::RdfXml)
     };
     assert_eq!(read(1, 1).unwrap(), ["<urn:a> <urn:e:p> \"xxxxxxxxxx\"@en"]);
-    assert!(read(8, 1).unwrap_err().to_string().contains("these entities stand for more than 1 MiB"));
-    assert!(read(4, 1000).unwrap_err().to_string().contains("with its entities"));
+    for (levels, uses) in [(9, 1), (4, 1000)] {
+        assert!(read(levels, uses).unwrap_err().message.contains("more than 100 times the size of the text"));
+    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! A part that declares nothing leaves the context as it is, so the next one need not wait for it. Results count only up to the first
 //! part that fails. That one is parsed again in the usual way, so errors do not depend on threads.
 
-use super::{Part, Surroundings, Turtle};
+use super::{Aside, Part, Surroundings, Turtle};
 use crate::read::budget::{Budget, Facts};
 use crate::read::statements::{Graph, Statements};
 use crate::read::text::Place;
@@ -46,8 +46,9 @@ impl Turtle {
         let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
         let work = || {
             while let Some(Job { start, part, graph, budget, quads }) = next() {
-                let surroundings = Surroundings { context, graph: graph.as_ref(), has_graphs, budget };
-                let parsed = surroundings.parse(&text[*start..][..part.bytes], Place::START, part, &mut None);
+                let surroundings = Surroundings::of(context, graph.as_ref(), has_graphs, budget);
+                let parsed =
+                    surroundings.parse(&text[*start..][..part.bytes], Place::START, part, &mut Aside::default());
                 *quads = parsed.ok().map(Facts::into_quads);
             }
         };
@@ -89,6 +90,7 @@ impl Turtle {
                 break;
             }
             self.unnamed.number(&mut quads, &self.text.bytes()[..part.bytes]);
+            self.warn_if_star(&part, &quads);
             found.extend(quads.into_iter().map(Ok));
             self.pass(part);
             has_passed = true;

@@ -1,5 +1,5 @@
-//! The list of what a load has skipped: for each invalid part its place and what is wrong, as a comment, then its text. Lines of N-Triples and
-//! N-Quads can be corrected there, and loaded from there.
+//! The list of what a load has skipped or repaired: for each entry its place and its message as a comment, then the text that was skipped.
+//! Lines of N-Triples and N-Quads can be corrected there, and loaded from there.
 
 use beam_rdf::read::ReadError;
 use std::fs::{File, OpenOptions};
@@ -7,24 +7,27 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The file's name, if the caller chooses none.
-const NAME: &str = "beam-skipped.txt";
+/// The name of the list of skipped parts, if the caller chooses none.
+pub const SKIPPED: &str = "beam-skipped.txt";
+/// The same for repairs.
+pub const REPAIRED: &str = "beam-repaired.txt";
 
 /// Clones write to the same file, which is created for the first entry.
 #[derive(Clone)]
-pub struct Skipped(Arc<Mutex<Inner>>);
+pub struct List(Arc<Mutex<Inner>>);
 
 struct Inner {
     path: Option<PathBuf>,
-    directory: PathBuf,
+    /// The path of a new file, before its number.
+    default: PathBuf,
     file: Option<BufWriter<File>>,
     count: u64,
 }
 
-impl Skipped {
-    /// Without a path, a new file is created in `directory`.
-    pub fn new(path: Option<PathBuf>, directory: &Path) -> Skipped {
-        Skipped(Arc::new(Mutex::new(Inner { path, directory: directory.to_owned(), file: None, count: 0 })))
+impl List {
+    /// Without a path, a new file is created at `default`, with a number in its name if that exists.
+    pub fn new(path: Option<PathBuf>, default: &Path) -> List {
+        List(Arc::new(Mutex::new(Inner { path, default: default.to_owned(), file: None, count: 0 })))
     }
 
     /// Adds an entry.
@@ -43,7 +46,7 @@ impl Skipped {
         }
     }
 
-    /// Writes everything to disk. Returns the number of entries and the file; none if nothing was skipped.
+    /// Writes everything to disk. Returns the number of entries and the file; none if the list is empty.
     ///
     /// # Errors
     /// If the file can't be written.
@@ -74,9 +77,10 @@ impl Inner {
 
     /// Creates a file with a new name: somebody may be correcting an older one.
     fn create(&mut self) -> io::Result<File> {
-        let names = (2..).map(|number| NAME.replace('.', &format!("-{number}.")));
-        for name in std::iter::once(NAME.to_owned()).chain(names) {
-            let path = self.directory.join(name);
+        let first = self.default.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let names = (2..).map(|number| first.replace('.', &format!("-{number}.")));
+        for name in std::iter::once(first.clone()).chain(names) {
+            let path = self.default.with_file_name(name);
             match OpenOptions::new().write(true).create_new(true).open(&path) {
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 created => {
@@ -104,16 +108,16 @@ mod tests {
             message: "invalid\n".into(),
             skipped: Some(skipped.into()),
         };
-        assert_eq!(Skipped::new(None, home.path()).finish().unwrap(), None);
-        for name in [NAME, "beam-skipped-2.txt"] {
-            let skipped = Skipped::new(None, home.path());
+        assert_eq!(List::new(None, &home.path().join(SKIPPED)).finish().unwrap(), None);
+        for name in [SKIPPED, "beam-skipped-2.txt"] {
+            let skipped = List::new(None, &home.path().join(SKIPPED));
             skipped.add(&error("<a> <b>")).unwrap();
             skipped.clone().add(&error("")).unwrap();
             assert_eq!(skipped.finish().unwrap(), Some((2, home.path().join(name))));
             let text = fs::read_to_string(home.path().join(name)).unwrap();
             assert_eq!(text, "# a.nt:2:17: invalid \n<a> <b>\n# a.nt:2:17: invalid \n");
         }
-        let nowhere = Skipped::new(Some(home.path().join("none/list")), home.path());
+        let nowhere = List::new(Some(home.path().join("none/list")), home.path());
         assert!(nowhere.add(&error("")).is_err());
     }
 }

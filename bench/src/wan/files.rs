@@ -1,0 +1,109 @@
+//! `beam load` of a directory with one small file for each record, compared with one file that has the same facts.
+
+use super::cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes};
+use super::profile::Profile;
+use crate::figures::Figures;
+use crate::turns::median;
+use anyhow::Result;
+use beam_client::Client;
+use clap::Parser;
+use std::path::Path;
+
+/// How often each load runs. The two kinds take turns.
+const TURNS: usize = 3;
+
+/// The names of one record. With them, a record has 55 facts, as those of a published thesaurus have.
+const LABELS: usize = 50;
+
+const NAMESPACES: &str = r#"xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#" xmlns:e="http://example.org/""#;
+
+#[derive(Parser)]
+struct Load {
+    #[command(flatten)]
+    args: beam_node::cli::load::Args,
+}
+
+#[derive(Clone, Copy)]
+enum Format {
+    RdfXml,
+    Turtle,
+    JsonLd,
+}
+
+impl Format {
+    fn extension(self) -> &'static str {
+        match self {
+            Format::RdfXml => "rdf",
+            Format::Turtle => "ttl",
+            Format::JsonLd => "jsonld",
+        }
+    }
+
+    /// One record, with a blank node.
+    fn record(self, id: &str) -> String {
+        let labels = |label: &dyn Fn(usize) -> String| String::from_iter((0..LABELS).map(label));
+        match self {
+            Format::RdfXml => format!(
+                r#"<e:Place rdf:about="urn:{id}">{}<e:at><e:Point e:x="1" e:y="2"/></e:at></e:Place>"#,
+                labels(&|number| format!("<e:name>{id} {number}</e:name>\n"))
+            ),
+            Format::Turtle => format!(
+                "<urn:{id}> a e:Place ; {} e:at [ a e:Point ; e:x '1' ; e:y '2' ] .",
+                labels(&|number| format!("e:name '{id} {number}' ;\n"))
+            ),
+            Format::JsonLd => format!(
+                r#"{{"@id": "urn:{id}", "@type": "Place", "name": [{} null], "geo": {{"@type": "Point", "x": "1", "y": "2"}}}}"#,
+                labels(&|number| format!("\"{id} {number}\",\n"))
+            ),
+        }
+    }
+
+    fn document(self, records: &[String]) -> String {
+        match self {
+            Format::RdfXml => format!("<rdf:RDF {NAMESPACES}>\n{}</rdf:RDF>\n", records.join("\n")),
+            Format::Turtle => format!("@prefix e: <http://example.org/> .\n{}\n", records.join("\n")),
+            Format::JsonLd => format!(r#"{{"@context": "https://schema.org", "@graph": [{}]}}"#, records.join(",\n")),
+        }
+    }
+}
+
+/// Loads so many records in each format, in the last datacenter, until queries see them. Each load has a new cluster.
+pub async fn measure(profile: Profile, files: usize) -> Result<Figures> {
+    let mut figures = Figures::new("wan");
+    for format in [Format::RdfXml, Format::Turtle, Format::JsonLd] {
+        let home = tempfile::tempdir()?;
+        let (directory, whole) = (home.path().join("records"), home.path().join(format!("all.{}", format.extension())));
+        let records = Vec::from_iter((0..files).map(|number| format.record(&format!("place:{number}"))));
+        std::fs::write(&whole, format.document(&records))?;
+        std::fs::create_dir(&directory)?;
+        for (number, record) in records.chunks(1).enumerate() {
+            std::fs::write(directory.join(format!("{number:06}.{}", format.extension())), format.document(record))?;
+        }
+
+        let [mut of_many, mut of_one] = [Vec::new(), Vec::new()];
+        for _ in 0..TURNS {
+            of_many.push(seconds_on_new_cluster(&profile, &directory).await?);
+            of_one.push(seconds_on_new_cluster(&profile, &whole).await?);
+        }
+        let name = format!("{files} files of .{}", format.extension());
+        figures.add_beside(name, median(&mut of_many), "s", ("one file", median(&mut of_one)));
+    }
+    Ok(figures)
+}
+
+async fn seconds_on_new_cluster(profile: &Profile, path: &Path) -> Result<f64> {
+    let cluster = Cluster::start(profile, profile.emulate()?, LogNodes::WithOthers).await?;
+    let sites = cluster.sites("urn:beam:bench:wan").await?;
+    cluster.wait_until_healthy(&sites).await?;
+    cluster.wait_for_preferred_leader(&sites, LEADER_RETURNS_WITHIN).await?;
+    let seconds = seconds_of_load(&sites[sites.len() - 1].client, path).await?;
+    super::stop(cluster, sites).await;
+    Ok(seconds)
+}
+
+async fn seconds_of_load(client: &Client, path: &Path) -> Result<f64> {
+    let Load { args } = Load::try_parse_from(["load".as_ref(), "--restart".as_ref(), path.as_os_str()])?;
+    let began = client.env().now();
+    beam_node::cli::load::run_with(&args, client).await?;
+    Ok((client.env().now() - began).as_secs_f64())
+}
