@@ -83,6 +83,22 @@ suite("the workbench", () => {
     await tab.sees("#hits", /No label/);
   });
 
+  story("uploads with the options of a load, and lists what they have done", "", (tab) =>
+    Files.of(tab, async (files) => {
+      await files.drop("odd.ttl", "<s> <p> <a|b> .\n<i>oops</i> .");
+      await tab.fill("#upload [name=graph]", "urn:test:odd");
+      await tab.click("#upload-reading summary");
+      await tab.fill("#upload-base", "http://odd.example/");
+      await tab.choose("#upload-odd-terms", "repair");
+      await tab.click("#upload [name=skip-invalid]");
+      await tab.click("#upload-send");
+      await tab.sees(".findings li", /odd\.ttl:1:.*<http:\/\/odd\.example\/a%7Cb>/);
+      await tab.sees(".findings li", /odd\.ttl:2:/);
+      assert.equal(await ask("GRAPH <urn:test:odd> { <http://odd.example/s> ?p <http://odd.example/a%7Cb> }"), true);
+      await update("DROP GRAPH <urn:test:odd>");
+    }),
+  );
+
   story("uploads a dropped file, keeps its prefixes, and asks before it destroys a graph", "", (tab) =>
     Files.of(tab, async (files) => {
       const has = (value) => ask(`GRAPH <urn:test:upload> { ?s ?p ${value} }`);

@@ -226,6 +226,30 @@ class Loads(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "as `data`", db.load, turtle)
         self.assertRaises(FileNotFoundError, db.load, "missing.ttl")
 
+    def test_a_directory_is_loaded_with_its_contexts(self) -> None:
+        db, graph = database(), new_iri()
+        with tempfile.TemporaryDirectory() as name:
+            records, copy = Path(name, "records"), Path(name, "copy.json")
+            (records / "more").mkdir(parents=True)
+            copy.write_text('{"@context": {"name": "urn:copy"}}')
+            (records / "z.json").write_text('{"@context": {"name": "urn:beside"}}')
+            (records / "README.md").write_text("# Records")
+            for number, context in enumerate(["../z.json", "https://example.org/c?v=1", "https://schema.org"]):
+                (records / "more" / f'é "{number}".jsonld').write_text(f'{{"@context": "{context}", "name": "Ada"}}')
+            self.assertRaisesRegex(beam_rdf.ParseError, "example.org/c", db.load, records, graph)
+            self.assertEqual(db.load(records, graph, contexts={"https://example.org/c?v=1": copy}).facts, 3)
+        predicates = {str(row.p) for row in db.query(f"SELECT ?p {{ GRAPH <{graph}> {{ ?s ?p ?o }} }}")}
+        self.assertEqual(predicates, {"urn:beside", "urn:copy", "http://schema.org/name"})
+
+    def test_a_load_reports_what_its_options_have_done(self) -> None:
+        db, graph = database(), new_iri()
+        text = "<< <a> <p> 1 >> <by> <x|y> .\n<< <a> <p> 1 >> <by> 'é' .\noops .".encode("latin-1")
+        options: dict[str, Any] = {"base": "urn:e/", "encoding": "latin1", "rdf_star": True, "skip_invalid": True}
+        findings = db.load(data=text, graph=graph, format="ttl", odd_terms="repair", **options).findings
+        self.assertEqual((findings.skipped, findings.repaired), (1, 1))
+        self.assertIn("x%7Cy", findings.repairs[0])
+        self.assertTrue(db.query(f"ASK {{ GRAPH <{graph}> {{ ?one <urn:e/by> 'é', <urn:e/x%7Cy> }} }}"))
+
     def test_a_mistake_early_in_a_large_file_is_reported(self) -> None:
         graph = new_iri()
         with self.assertRaises(beam_rdf.ParseError) as raised:
