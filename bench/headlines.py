@@ -5,7 +5,8 @@
     bench/headlines.py --wordnet DIR > figures.md
 
 parts:
-  broad    101 kinds of queries and updates on generated facts, compared with Virtuoso
+  broad    101 kinds of queries and updates on generated facts, their load, and small requests,
+           compared with Virtuoso, and with Fuseki if --fuseki is given
   wordnet  24 queries on WordNet, and its load, compared with Virtuoso; needs --wordnet
   http     small queries and a large result over HTTP, compared with the SDK and with oxigraph
   scale    the CPU time of the busiest process with 1, 2, 4 and 8 partitions, on WordNet if it is given
@@ -44,7 +45,7 @@ TARGET = Path(os.environ.get("CARGO_TARGET_DIR", Path(__file__).resolve().parent
 # A fixed seed gives every run the same facts and constants.
 GENERATED = ["--facts", "2", "--seed", "1798712196"]
 # No part needs half of this time, unless it hangs.
-PART_SECONDS_MAX = 900
+PART_SECONDS_MAX = 3600
 # Each peer has a program, an option that prints its version, and a package.
 PEERS = {
     "virtuoso": ("virtuoso-t", "-?", "Debian's virtuoso-opensource-7-bin"),
@@ -157,8 +158,11 @@ class Part:
 
 
 def broad(part: Part) -> Iterator[str]:
-    document = part.measure("broad", *GENERATED, *part.unless_full("--turns", "3"), *part.peer("virtuoso"))
-    yield from rows_named("geometric mean|: above|equal answers$|differs|fails", document)
+    peers = part.peer("virtuoso")
+    if part.options.fuseki:
+        peers += ["--fuseki", part.path(part.options.fuseki, "DIR")]
+    document = part.measure("broad", *GENERATED, *part.unless_full("--turns", "3"), *peers)
+    yield from rows_named("geometric mean|: (above|load|small|answers equal)|differs|fails", document)
     if any(rows_named("fails in Beam", document)):
         raise Failure("some queries have failed in Beam")
 
@@ -273,6 +277,7 @@ def parse_options() -> argparse.Namespace:
     add("--full", action="store_true", help="take more turns, and measure WordNet with two partitions too")
     add("--wordnet", type=Path, metavar="DIR", help="the directory with oewn.nt.zst and queries/")
     add("--countries", type=Path, metavar="FILE", help="Natural Earth's countries as GeoJSON")
+    add("--fuseki", type=Path, metavar="DIR", help="the libraries of Fuseki 5, from tests/clients/install.sh")
     add("--bench", type=Path, default=TARGET / "release/beam-bench", metavar="PATH", help="by default the release's")
     add("--output", type=Path, default=TARGET / "headlines", metavar="DIR", help="keeps all figures, as PART.json")
     for name, (program, _, package) in PEERS.items():

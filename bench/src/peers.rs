@@ -20,13 +20,17 @@ pub struct Programs {
     /// Path of `oxigraph` (PyPI: oxigraph)
     #[arg(long)]
     oxigraph: Option<PathBuf>,
+    /// The directory with the libraries of Fuseki 5, which tests/clients/install.sh fetches
+    #[arg(long, value_name = "DIR")]
+    fuseki: Option<PathBuf>,
 }
 
 impl Programs {
     /// Starts and loads each program when it is its turn.
     pub fn start(&self, dataset: &Dataset) -> impl Iterator<Item = Result<Peer>> {
         let virtuoso = self.virtuoso.iter().map(|binary| Peer::virtuoso(binary, &dataset.file()));
-        virtuoso.chain(self.oxigraph.iter().map(|binary| Peer::oxigraph(binary, dataset)))
+        let oxigraph = self.oxigraph.iter().map(|binary| Peer::oxigraph(binary, dataset));
+        virtuoso.chain(oxigraph).chain(self.fuseki.iter().map(|libraries| Peer::fuseki(libraries, &dataset.file())))
     }
 }
 
@@ -61,6 +65,23 @@ impl Peer {
         let disk_bytes = allocated_bytes(home.path())?;
         let server = Server::start(command("serve").arg("--bind"))?;
         Ok(Peer { name: "oxigraph", server, path: "/query", load_seconds, disk_bytes, _home: home })
+    }
+
+    /// Starts Fuseki on TDB2 with its default settings, and the heap of its own script. Its endpoint also accepts updates.
+    pub fn fuseki(libraries: &Path, file: &Path) -> Result<Peer> {
+        let home = tempfile::tempdir()?;
+        let program = home.path().join("Fuseki.java");
+        std::fs::write(&program, include_str!("../../tests/clients/Fuseki.java"))?;
+        let command = |name| {
+            let mut command = Command::new("java");
+            command.args(["-Xmx4G", "-cp"]).arg(libraries.join("*")).arg(&program).arg(name).arg(home.path());
+            command
+        };
+        let load_seconds =
+            run(command("load").arg(file))?.trim().parse().context("Fuseki's loader has printed no time")?;
+        let disk_bytes = allocated_bytes(home.path())?;
+        let server = Server::start(&mut command("serve"))?;
+        Ok(Peer { name: "Fuseki", server, path: "/ds", load_seconds, disk_bytes, _home: home })
     }
 
     /// Starts Virtuoso with a file of N-Triples or N-Quads, whose path is absolute. Its endpoint also accepts updates.

@@ -153,7 +153,9 @@ pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::quic::TraceContext;
 pub use beam_wire::settings::Isolation;
-pub use beam_wire::settings::{DEFAULT_GRAPH, Inference, PrefixError, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
+pub use beam_wire::settings::{
+    DEFAULT_GRAPH, Inference, LanguageTags, PrefixError, Ruleset, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH,
+};
 pub use beam_wire::shacl::{ValidationReport, ValidationResult, Violation};
 pub use beam_wire::term::Term;
 pub use beam_wire::text::{TEXT_BYTES_MAX, TextTooLong};

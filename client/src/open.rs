@@ -209,6 +209,19 @@ impl OpenTransaction {
         self.step(Box::pin(editing)).await
     }
 
+    /// Fails as a commit would if the shapes refuse the changes so far. It finds no conflict, and does not judge a transaction whose inserts
+    /// have gone ahead into the log. An api node of release 0.2.0 checks nothing.
+    ///
+    /// # Errors
+    /// [`ClientError::Violation`], or as [`OpenTransaction::update_statement`].
+    pub async fn prepare(&self, scope: &Scope) -> Result<(), ClientError> {
+        let validating = async {
+            let options = UpdateOptions { scope: scope.clone(), validates: true, ..UpdateOptions::default() };
+            self.finish_step(self.begin_step(None, options).await?).await.map(drop)
+        };
+        self.step(Box::pin(validating)).await
+    }
+
     /// Keeps the transaction open without a step. Returns the time within which the next call must arrive.
     ///
     /// # Errors

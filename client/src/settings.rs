@@ -7,12 +7,15 @@ use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{
-    ALLOW_WARNINGS, Analyzer, INFERENCE, ISOLATION, Inference, Isolation, ONTOLOGY_GRAPH, PREFIX, PREFIXES_MAX, QUOTA,
-    RESERVED, SETTINGS_GRAPH, SPATIAL_INDEX, SPATIAL_RELATIONS, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name,
-    quota_of,
+    ALLOW_WARNINGS, Analyzer, INFERENCE, ISOLATION, Inference, Isolation, LANGUAGE_TAGS, LanguageTags, ONTOLOGY_GRAPH,
+    PREFIX, PREFIXES_MAX, QUOTA, RESERVED, Ruleset, SETTINGS_GRAPH, SPATIAL_INDEX, SPATIAL_RELATIONS, TITLE,
+    UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name, quota_of,
 };
 use beam_wire::{Position, Term, TermId, Version};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Each command reads the settings, so they must stay small.
+const TITLE_CHARACTERS_MAX: usize = 1000;
 
 /// The settings of a database at one version. They are facts in the graph [`SETTINGS_GRAPH`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,6 +41,12 @@ pub struct Settings {
     pub quota_bytes: Option<u64>,
     /// The level of open transactions that name none. Without it, they are serializable.
     pub isolation: Option<Isolation>,
+    /// The same as `inference`, more exactly.
+    pub ruleset: Ruleset,
+    /// The case of language tags in the responses of gateways.
+    pub language_tags: LanguageTags,
+    /// Describes the database to people.
+    pub title: Option<String>,
 }
 
 impl Settings {
@@ -45,6 +54,7 @@ impl Settings {
     /// namespaces, the least counts.
     pub fn from_facts(facts: impl IntoIterator<Item = [Term; 3]>) -> Settings {
         let mut settings = Settings::default();
+        let mut rulesets = Vec::new();
         for fact in facts {
             let [Term::Iri(subject), Term::Iri(predicate), object] = fact else { continue };
             match (predicate.strip_prefix(PREFIX), object) {
@@ -56,8 +66,12 @@ impl Settings {
                 (_, value) if predicate == UNION_DEFAULT_GRAPH => {
                     settings.union_default_graph |= TermId::of(&value) == RESERVED.union_is_on.object;
                 }
-                (_, value) if predicate == INFERENCE => {
-                    settings.inference = settings.inference.max(Inference::of_value(TermId::of(&value)))
+                (_, value) if predicate == INFERENCE => rulesets.push(TermId::of(&value)),
+                (_, Term::Literal { lexical, .. }) if predicate == LANGUAGE_TAGS => {
+                    settings.language_tags = LanguageTags::of_name(&lexical).unwrap_or_default();
+                }
+                (_, Term::Literal { lexical, .. }) if predicate == TITLE => {
+                    settings.title = settings.title.take().max(Some(lexical));
                 }
                 (_, value) if predicate == ALLOW_WARNINGS => {
                     settings.allow_shacl_warnings |= TermId::of(&value) == RESERVED.union_is_on.object;
@@ -83,6 +97,8 @@ impl Settings {
                 _ => {}
             }
         }
+        settings.ruleset = Ruleset::of_values(&rulesets);
+        settings.inference = settings.ruleset.level();
         settings
     }
 }
@@ -133,6 +149,36 @@ impl Client {
     /// As [`Client::set_union_default_graph`].
     pub async fn set_inference(&self, level: Inference) -> Result<Version, ClientError> {
         self.replace_setting(INFERENCE, &[format!("'{}'", level.name())]).await
+    }
+
+    /// Sets [`Settings::ruleset`] and [`Settings::inference`], and returns the version from which they hold.
+    ///
+    /// # Errors
+    /// As [`Client::set_union_default_graph`].
+    pub async fn set_ruleset(&self, ruleset: Ruleset) -> Result<Version, ClientError> {
+        self.replace_setting(INFERENCE, &[ruleset.name(), ruleset.level().name()].map(|name| format!("'{name}'"))).await
+    }
+
+    /// Sets [`Settings::language_tags`], and returns the version from which that holds.
+    ///
+    /// # Errors
+    /// As [`Client::set_isolation`].
+    pub async fn set_language_tags(&self, case: LanguageTags) -> Result<Version, ClientError> {
+        let value = (case != LanguageTags::Lower).then(|| format!("'{}'", case.name()));
+        self.replace_setting(LANGUAGE_TAGS, value.as_slice()).await
+    }
+
+    /// Sets or removes [`Settings::title`], and returns the version of that change. Only its first 1,000 characters are kept.
+    ///
+    /// # Errors
+    /// As [`Client::set_isolation`].
+    pub async fn set_title(&self, title: Option<&str>) -> Result<Version, ClientError> {
+        let escaped = |c: char| {
+            if matches!(c, '\'' | '\\' | '\n' | '\r') { c.escape_default().to_string() } else { c.to_string() }
+        };
+        let literal =
+            |title: &str| format!("'{}'", String::from_iter(title.chars().take(TITLE_CHARACTERS_MAX).map(escaped)));
+        self.replace_setting(TITLE, title.map(literal).as_slice()).await
     }
 
     /// Sets [`Settings::ontology_graphs`], and returns the version from which that holds. [`crate::DEFAULT_GRAPH`] names

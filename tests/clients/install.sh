@@ -36,14 +36,16 @@ if command -v mvn >/dev/null; then
     fi
     printf 'export BEAM_KEYCLOAK=%q\n' "$PWD/keycloak-$keycloak"
 
-    if ! cmp --silent "$here/jena-5.xml" jena-5/pom.xml; then
-        rm -rf jena-5
-        mvn --quiet --batch-mode --file "$here/jena-5.xml" dependency:copy-dependencies -DoutputDirectory="$PWD/jena-5" >&2
-        cp "$here/jena-5.xml" jena-5/pom.xml
-    fi
-    printf 'export BEAM_JENA_5=%q\n' "$PWD/jena-5/*"
+    for libraries in jena-5 rdf4j-5; do
+        if ! cmp --silent "$here/$libraries.xml" $libraries/pom.xml; then
+            rm -rf $libraries
+            mvn --quiet --batch-mode --file "$here/$libraries.xml" dependency:copy-dependencies -DoutputDirectory="$PWD/$libraries" >&2
+            cp "$here/$libraries.xml" $libraries/pom.xml
+        fi
+    done
+    printf 'export BEAM_JENA_5=%q BEAM_RDF4J_5=%q\n' "$PWD/jena-5/*" "$PWD/rdf4j-5/*"
 else
-    echo "Keycloak and Jena 5 are not installed: they need Maven" >&2
+    echo "Keycloak, Jena 5 and RDF4J 5 are not installed: they need Maven" >&2
 fi
 
 # Debian has the classes of Jena's commands, but no scripts that start them.

@@ -3,6 +3,7 @@
 
 use super::{Memory, start};
 use crate::loaded::Beam;
+use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_rdf::read::{Quad, open};
 
@@ -26,8 +27,10 @@ pub async fn start_grown(memory: Memory, file: &Path, partitions: u32) -> Result
     let late = home.path().join("late.nq");
     split(file, &early, &late)?;
 
-    let beam = start(memory, &early, partitions).await?;
+    let mut beam = start(memory, &early, partitions).await?;
+    let began = now();
     beam.load(&late).await?;
+    beam.load_seconds += began.elapsed().as_secs_f64();
     beam.rest().await?;
     Ok(beam)
 }

@@ -16,7 +16,7 @@ use beam_sparql::Child;
 use beam_sparql::algebra::{self, Expression, Form, Modify, Operation, Pattern};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::query::Piece;
-use beam_wire::settings::{Inference, QuerySettings, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH};
+use beam_wire::settings::{QuerySettings, RESERVED, Ruleset, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_wire::{Term, TermId};
 use oxrdf::{NamedNode, Variable};
 
@@ -49,9 +49,9 @@ impl Choices {
     pub fn apply(self, settings: QuerySettings, limits: Limits) -> Limits {
         let default_graph =
             DefaultGraph { is_union: self.union.unwrap_or(settings.is_union), is_setting: self.union.is_none() };
-        let inference = match (self.infer, settings.inference) {
+        let inference = match (self.infer, settings.ruleset) {
             (Some(false), _) => None,
-            (Some(true), Inference::None) => Some(Inference::Owl),
+            (Some(true), Ruleset::None) => Some(Ruleset::Owl),
             (_, level) => Some(level),
         };
         let spatial_relations = self.names_relation.then_some(settings.has_spatial_relations);
@@ -72,7 +72,7 @@ impl Limits {
     }
 
     pub(crate) fn infers(&self) -> bool {
-        self.inference > Some(Inference::None)
+        self.inference > Some(Ruleset::None)
     }
 
     /// Whether a pattern with a relation of GeoSPARQL compares geometries.
@@ -254,7 +254,7 @@ impl Query {
     /// Whether its result depends on [`Limits::default_graph`].
     pub fn reads_default_graph(&self) -> bool {
         let algebra::Query { form, dataset, pattern, .. } = &self.algebra;
-        dataset.is_none() && (matches!(form, Form::Describe(_)) || reads_outside(Child::Pattern(pattern), |_| true))
+        dataset.is_none() && (matches!(form, Form::Describe(..)) || reads_outside(Child::Pattern(pattern), |_| true))
     }
 
     /// Whether it names the graph of the settings, which it cannot read in any other way.

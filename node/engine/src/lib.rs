@@ -78,8 +78,11 @@ mod update;
 mod values;
 mod web;
 
+pub use beam_functions::usual_case;
+pub use beam_sparql::{Dialect, Peer, TagUse, tag_use};
 pub use beam_sparql::{STAR_VERSION, calls_out, words};
 pub use bindings::parse_term;
+pub use compile::QUAD_COLUMNS;
 pub use context::Options;
 pub use data::{
     Data, Dictionary, FactPage, Facts, GraphSizes, IdSet, Indexed, ListScan, Property, Proposed, Read, WindowObjects,
@@ -139,7 +142,7 @@ pub struct Limits {
     /// What it reads if it names no graphs.
     pub default_graph: DefaultGraph,
     /// The axioms that it follows. None if no setting could make it infer.
-    pub inference: Option<beam_wire::settings::Inference>,
+    pub inference: Option<beam_wire::settings::Ruleset>,
     /// The setting `spatial-relations`. None if the request names no relation of GeoSPARQL, and for a fragment, whose api node
     /// has expanded the relations.
     pub spatial_relations: Option<bool>,

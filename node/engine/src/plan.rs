@@ -38,15 +38,17 @@ pub enum Modifier {
         skip: usize,
         take: usize,
     },
-    /// A row of `triple` for each row and template.
+    /// A row of `fact` for each row and template. Both have three places, or a fourth for the graph.
     Construct {
-        templates: Vec<[Slot; 3]>,
-        triple: [Var; 3],
+        templates: Vec<Vec<Slot>>,
+        fact: Vec<Var>,
     },
     /// The facts about the values of variables, and about the blank nodes in these facts.
     Describe {
         vars: Bits,
         facts: Triple,
+        /// The same follows from the objects of facts to their subjects.
+        adds_incoming: bool,
     },
     /// The input may run in each partition by itself.
     Partitioned(Box<Partitioned>),

@@ -32,3 +32,24 @@ pub use values::{
     Accumulator, Aggregate, Cell, List, Number, Operand, Operator, Value, append_sort_key, binary, minus, plus,
     sort_key, term_bytes,
 };
+
+/// The IRI of the function for [`usual_case`].
+pub const USUAL_CASE: &str = "urn:beam:function:language-case";
+
+/// A language tag in the case of RFC 5646, section 2.1.1: regions in capitals, and scripts with a first one, as in `zh-Hant-TW`.
+pub fn usual_case(tag: &str) -> String {
+    let mut tag = tag.to_ascii_lowercase();
+    let lengths = Vec::from_iter(tag.split('-').map(str::len));
+    let mut at = 0;
+    // What follows a single letter is an extension or private.
+    for length in lengths.into_iter().take_while(|length| *length != 1) {
+        let capitals = match length {
+            2 if at > 0 => 2,
+            4 if at > 0 => 1,
+            _ => 0,
+        };
+        tag.get_mut(at..at + capitals).into_iter().for_each(str::make_ascii_uppercase);
+        at += length + 1;
+    }
+    tag
+}

@@ -196,12 +196,12 @@ fn unknown(why: &str) -> Problem {
     Problem::unauthenticated(format!("{why}. An operator makes one with `beam token create`"))
 }
 
-/// A bearer token, or the password of any user: many clients know only that.
+/// A bearer token, or the password of any user: many clients know only that. GraphDB's clients have a scheme of their own.
 fn secret_in(authorization: &str) -> Option<Vec<u8>> {
     let (scheme, value) = authorization.split_once(' ')?;
     if scheme.eq_ignore_ascii_case("basic") {
         let pair = BASE64_STANDARD.decode(value.trim()).ok()?;
         return pair.splitn(2, |byte| *byte == b':').nth(1).map(<[u8]>::to_vec);
     }
-    scheme.eq_ignore_ascii_case("bearer").then(|| value.trim().into())
+    ["bearer", "gdb"].iter().any(|known| scheme.eq_ignore_ascii_case(known)).then(|| value.trim().into())
 }

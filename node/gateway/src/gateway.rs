@@ -12,6 +12,8 @@ use crate::pipeline::admit;
 use crate::pipeline::key;
 use crate::pipeline::known::Known;
 use crate::pipeline::running::Running;
+use crate::protocols::fuseki::activity::Activity;
+use crate::protocols::rdf4j::OwnPrefixes;
 use crate::server::Server;
 use crate::site::Site;
 use crate::tokens::TokensError;
@@ -179,7 +181,9 @@ async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, G
         monitor,
         controls,
         health: Health::new(health, drain.clone(), needs_restart),
-        known: Known::default(),
+        known: Arc::default(),
+        activity: Activity::default(),
+        own_prefixes: OwnPrefixes::default(),
         budgets: Budgets::within(memory_bytes),
         running,
         databases: InUse::default(),
@@ -206,7 +210,9 @@ pub(crate) struct Gateway {
     pub monitor: Monitor,
     pub controls: Option<Controls>,
     pub health: Health,
-    pub known: Known,
+    pub known: Arc<Known>,
+    pub activity: Activity,
+    pub own_prefixes: OwnPrefixes,
     pub budgets: Budgets,
     pub running: Running,
     databases: InUse<DatabaseName, Account>,

@@ -6,7 +6,7 @@
 use crate::access::Access;
 use crate::drain::Drain;
 use crate::http::body::{Response, whole};
-use crate::http::parameters::Parameters;
+use crate::http::parameters::{Charset, Parameters};
 use crate::http::problem::Problem;
 use crate::monitor::Latest;
 use beam_client::{Client, ClientError};
@@ -47,7 +47,7 @@ impl Health {
     /// Answers `/health`: whether requests at a position would be served.
     pub async fn readiness(&self, head: &Parts, access: &Access) -> Result<Response, Problem> {
         let mut parameters = Parameters::default();
-        parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
+        parameters.add(head.uri.query().unwrap_or_default().as_bytes(), Charset::Utf8)?;
         let (position, last, failure) = match parameters.one("at")? {
             None | Some("latest") => (Position::Latest, &self.latest, "the latest version cannot be read"),
             Some("recent") => (Position::Recent, &self.recent, "the cluster cannot be read"),

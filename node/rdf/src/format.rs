@@ -81,6 +81,26 @@ impl Format {
     }
 }
 
+/// A format that only the programs of another store exchange. No content shows it, so it needs its extension or its media type.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PeerFormat {
+    /// RDF Thrift, of Jena.
+    Thrift,
+    /// RDF/JSON, of RDF4J and Jena.
+    RdfJson,
+}
+
+impl PeerFormat {
+    /// The format with this extension or media type.
+    pub fn from_name(name: &str) -> Option<PeerFormat> {
+        match name {
+            "trdf" | "rt" | "application/rdf+thrift" => Some(PeerFormat::Thrift),
+            "rj" | "application/rdf+json" => Some(PeerFormat::RdfJson),
+            _ => None,
+        }
+    }
+}
+
 /// A compression of whole files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compression {

@@ -24,4 +24,6 @@ pub mod readable;
 mod repair;
 pub mod solutions;
 pub mod star;
+pub mod tdb2;
+mod thrift;
 pub mod write;

@@ -51,7 +51,7 @@ pub const COMMON: &[(&str, &str)] = &[
 pub const SCHEMES: [&str; 9] = ["ark", "did", "doi", "file", "info", "mailto", "tag", "tel", "uuid"];
 
 /// Prefixes that are known without a declaration, or with which IRIs are written for people. Names are unique.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Prefixes(Vec<(String, String)>);
 
 impl Prefixes {

@@ -8,8 +8,9 @@
 //! reifiers (`source.rs`).
 
 use super::convert;
-pub use super::format::Format;
+pub use super::format::{Format, PeerFormat};
 use super::label::LabelEncoding;
+use super::tdb2::Literals;
 pub use allowance::Allowance;
 use beam_wire::command::Builder;
 use beam_wire::env::{Env, Size, Sizes};
@@ -47,11 +48,14 @@ mod odd_terms;
 pub mod patch;
 pub(crate) mod plain;
 mod progress;
+mod rdfjson;
+mod records;
 mod shape;
 mod source;
 mod star;
 mod statements;
 mod text;
+mod thrift;
 mod turtle;
 mod unnamed;
 mod xml;
@@ -110,6 +114,8 @@ fn position(line: Option<u64>, column: Option<u64>) -> String {
 pub struct Options {
     /// The format, whatever the file's name and content are. The members of an archive have their own.
     pub format: Option<Format>,
+    /// The same for the formats of other stores.
+    pub peer_format: Option<PeerFormat>,
     /// The format that a media type suggests. It takes the place of the file's name, so the content may overrule it.
     pub expected: Option<Format>,
     /// The encoding, if it is not UTF-8 and the file doesn't show it.
@@ -124,6 +130,8 @@ pub struct Options {
     pub keeps_labels: bool,
     /// How the file writes the labels that are kept.
     pub label_encoding: LabelEncoding,
+    /// The form in which literals are stored.
+    pub literals: Literals,
     /// What happens to IRIs and language tags that RDF does not allow.
     pub odd_terms: OddTerms,
     /// Is told of the terms that [`OddTerms::Repair`] has changed.
@@ -501,9 +509,13 @@ impl Quads {
     /// Lets the parser find more, or begins the next document. Returns false at the end of the file.
     fn find_more(&mut self) -> Result<bool, ReadError> {
         let Some(parser) = &mut self.parser else { return Ok(false) };
-        self.quotations.end_part();
         match parser.next().map_err(|invalid| self.source.error(invalid))? {
-            Some(found) => self.found = found.into_iter(),
+            Some(found) => {
+                if self.source.is_rdf_star {
+                    self.quotations = Quotations::of(found.iter().flatten());
+                }
+                self.found = found.into_iter();
+            }
             None => self.advance()?,
         }
         Ok(true)

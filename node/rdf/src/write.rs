@@ -9,7 +9,10 @@ mod document;
 mod jsonld;
 mod namespaces;
 pub mod patch;
+mod rdfjson;
 mod rdfxml;
+mod table;
+mod thrift;
 mod turtle;
 mod xml;
 
@@ -21,8 +24,11 @@ pub use binary::BinaryRdf;
 pub(crate) use document::Document;
 pub(crate) use namespaces::Declare;
 use oxrdf::Variable;
+pub use rdfjson::RdfJson;
 use sparesults::{QueryResultsFormat, QueryResultsSerializer, WriterSolutionsSerializer};
 use std::io::{self, Write};
+use table::Table;
+pub use thrift::Thrift;
 use xml::{Escaping, check_xml};
 
 /// Subject, predicate and object.
@@ -42,6 +48,10 @@ pub enum RowFormat {
     Tsv,
     /// SPARQL Query Results XML.
     Xml,
+    /// A table of text, for people.
+    Table,
+    /// Jena's binary format, which has no booleans.
+    Thrift,
 }
 
 /// Why a result can't be written.
@@ -69,20 +79,17 @@ pub fn text(term: &Term) -> Result<String, TermError> {
 /// Writes the result of an ASK.
 ///
 /// # Errors
-/// If the output fails.
-pub fn boolean<W: Write>(format: RowFormat, output: W, value: bool) -> Result<W, WriteError> {
-    Ok(format.serializer().serialize_boolean_to_writer(output, value)?)
-}
-
-impl RowFormat {
-    fn serializer(self) -> QueryResultsSerializer {
-        QueryResultsSerializer::from_format(match self {
-            RowFormat::Json => QueryResultsFormat::Json,
-            RowFormat::Csv | RowFormat::Spreadsheet => QueryResultsFormat::Csv,
-            RowFormat::Tsv => QueryResultsFormat::Tsv,
-            RowFormat::Xml => QueryResultsFormat::Xml,
-        })
-    }
+/// If the format has no booleans, or the output fails.
+pub fn boolean<W: Write>(format: RowFormat, mut output: W, value: bool) -> Result<W, WriteError> {
+    let format = match format {
+        RowFormat::Json => QueryResultsFormat::Json,
+        RowFormat::Csv | RowFormat::Spreadsheet => QueryResultsFormat::Csv,
+        RowFormat::Tsv => QueryResultsFormat::Tsv,
+        RowFormat::Xml => QueryResultsFormat::Xml,
+        RowFormat::Table => return Ok(writeln!(output, "{}", if value { "yes" } else { "no" }).map(|()| output)?),
+        RowFormat::Thrift => return Err(WriteError::Row("Thrift has no booleans".into())),
+    };
+    Ok(QueryResultsSerializer::from_format(format).serialize_boolean_to_writer(output, value)?)
 }
 
 /// Writes rows, a chunk at a time. Give it a buffered output: it writes in small pieces.
@@ -94,6 +101,8 @@ pub struct Rows<W: Write> {
 
 enum RowOutput<W: Write> {
     Csv(Csv<W>),
+    Table(Table<W>),
+    Thrift(Thrift<W>),
     Library(Box<WriterSolutionsSerializer<Escaping<W>>>),
 }
 
@@ -107,12 +116,22 @@ impl<W: Write> Rows<W> {
             |name: &String| Variable::new(name).map_err(|e| WriteError::Row(format!("variable {name:?}: {e}")));
         let variables: Vec<Variable> = names.iter().map(variable).collect::<Result<_, _>>()?;
         let is_xml = format == RowFormat::Xml;
+        let library = |format, output| {
+            let serializer = QueryResultsSerializer::from_format(format);
+            serializer.serialize_solutions_to_writer(Escaping { output, is_xml }, variables.clone()).map(Box::new)
+        };
         let output = match format {
             RowFormat::Csv => RowOutput::Csv(Csv::start(output, names, false)?),
             RowFormat::Spreadsheet => RowOutput::Csv(Csv::start(output, names, true)?),
-            RowFormat::Json | RowFormat::Tsv | RowFormat::Xml => RowOutput::Library(Box::new(
-                format.serializer().serialize_solutions_to_writer(Escaping { output, is_xml }, variables.clone())?,
-            )),
+            RowFormat::Json => RowOutput::Library(library(QueryResultsFormat::Json, output)?),
+            RowFormat::Tsv => RowOutput::Library(library(QueryResultsFormat::Tsv, output)?),
+            RowFormat::Xml => RowOutput::Library(library(QueryResultsFormat::Xml, output)?),
+            RowFormat::Table => RowOutput::Table(Table::start(output, names)),
+            RowFormat::Thrift => {
+                let mut output = Thrift(output);
+                output.variables(names)?;
+                RowOutput::Thrift(output)
+            }
         };
         Ok(Rows { variables, is_xml, output })
     }
@@ -131,6 +150,8 @@ impl<W: Write> Rows<W> {
         }
         let output = match &mut self.output {
             RowOutput::Csv(output) => return Ok(output.write(row)?),
+            RowOutput::Table(output) => return Ok(output.write(row)?),
+            RowOutput::Thrift(output) => return Ok(output.row(row)?),
             RowOutput::Library(output) => output,
         };
         if self.is_xml {
@@ -153,6 +174,8 @@ impl<W: Write> Rows<W> {
     pub fn finish(self) -> Result<W, WriteError> {
         Ok(match self.output {
             RowOutput::Csv(csv) => csv.output,
+            RowOutput::Table(table) => table.finish()?,
+            RowOutput::Thrift(Thrift(output)) => output,
             RowOutput::Library(output) => output.finish()?.output,
         })
     }

@@ -2,6 +2,7 @@
 //!
 //! Variables and blank nodes that the parser makes have a `#` in their names, which no text can have.
 
+use crate::Peer;
 pub use beam_functions::{Function, Operator};
 use oxiri::Iri;
 use oxrdf::{BlankNode, Literal, NamedNode, Term, Triple, Variable};
@@ -29,8 +30,10 @@ pub enum Form {
     Ask,
     /// These triples for each row.
     Construct(Vec<TriplePattern>),
-    /// Facts about these resources, and about those in the rows.
-    Describe(Vec<NamedNode>),
+    /// The same with GRAPH, which only Fuseki's dialect has.
+    ConstructQuads(Vec<Quads>),
+    /// Facts about these resources, and about those in the rows. A peer has its own choice of them.
+    Describe(Vec<NamedNode>, Option<Peer>),
 }
 
 /// The graphs that a pattern reads.
@@ -301,6 +304,13 @@ pub enum Operation {
         /// The graph that is written.
         to: Option<NamedNode>,
     },
+    /// Fails unless a graph has facts. In Fuseki's dialect, it stands before an ADD, COPY or MOVE from that graph.
+    Require {
+        /// The graph.
+        graph: NamedNode,
+        /// After SILENT, so many of the next operations are skipped instead.
+        skips: Option<usize>,
+    },
 }
 
 /// Triples of a template or of data, and their graph.
@@ -535,4 +545,9 @@ impl TriplePattern {
             _ => None,
         }
     }
+}
+
+/// The label, if a variable or a blank node with this name stands for `<_:label>` in Fuseki's dialect.
+pub fn stored_label(name: &str) -> Option<&str> {
+    name.strip_prefix("_:")?.strip_suffix('>')
 }

@@ -24,7 +24,9 @@
 #![deny(missing_docs)]
 
 pub mod algebra;
+mod dialect;
 mod error;
+mod language;
 #[cfg(feature = "oracle")]
 pub mod oracle;
 mod parser;
@@ -35,7 +37,9 @@ mod tokens;
 mod walk;
 pub mod words;
 
+pub use dialect::{Dialect, Peer, stored_blanks};
 pub use error::Error;
+pub use language::{TagUse, tag_use};
 pub use parser::{DEPTH_MAX, Options, STAR_VERSION, parse_query, parse_update};
 pub use prefixes::{PrefixUse, prefix_use};
 pub use tokens::calls_out;

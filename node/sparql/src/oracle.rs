@@ -76,7 +76,8 @@ pub fn query(query: &Query) -> spargebra::Query {
             let template = template.iter().map(triple).collect();
             spargebra::Query::Construct { template, dataset, pattern, base_iri }
         }
-        Form::Describe(resources) => {
+        Form::ConstructQuads(_) => unreachable!("only the standard's grammar is compared"),
+        Form::Describe(resources, _) => {
             let variables = vec![Variable::new_unchecked("#resource")];
             let bindings = resources.iter().map(|iri| vec![Some(iri.clone().into())]).collect();
             let pattern = P::Union { left: Box::new(pattern), right: Box::new(P::Values { variables, bindings }) };

@@ -6,7 +6,7 @@ use super::iri::{GraphUse, IriOption, iri_of};
 use super::report::Report;
 use super::{Output, runtime, size};
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use beam_client::{Client, Inference, Isolation, Settings, Statement};
+use beam_client::{Client, Isolation, LanguageTags, Ruleset, Settings, Statement};
 use beam_rdf::convert::check_iri;
 use beam_rdf::read::check_context;
 use beam_wire::own::own_statement;
@@ -26,6 +26,8 @@ const SPATIAL_RELATIONS: &str = "spatial-relations";
 const ALL_GRAPHS: &str = "all";
 const ISOLATION: &str = "isolation";
 const QUOTA: &str = "quota";
+const LANGUAGE_TAGS: &str = "language-tags";
+const TITLE: &str = "title";
 const PREFIX: &str = "prefix.";
 const CONTEXT: &str = "context.";
 
@@ -35,12 +37,14 @@ const CONTEXTS_BYTES_MAX: usize = 8 << 20;
 const KEYS: &str = "\
 Keys:
   union-default-graph   true: queries read all graphs together as their default graph; false by default
-  inference             none, rdfs or owl: the axioms that queries follow; none by default
+  inference             none, rdfs, rdfs-plus or owl: the axioms that queries follow; none by default
   ontology-graphs       the graphs whose axioms count, with spaces between them, or all; all by default
   allow-shacl-warnings  true: results of sh:Warning and sh:Info refuse no write; false by default
   spatial-relations     true: patterns with geo:sfWithin and the like compare geometries; false by default
   isolation             serializable, snapshot or read-committed: the level of open transactions that name none
   quota                 the size from which inserts are refused, such as 20GiB; none by default
+  language-tags         lower or usual: whether HTTP has en-gb or en-GB; lower by default
+  title                 describes the database in the lists of RDF4J and GraphDB
   prefix.NAME           the namespace of NAME: on the command line, on the web page and in exports
   context.URL           a file with the JSON-LD context at URL, which loads and uploads then find";
 
@@ -108,6 +112,8 @@ enum Key {
     SpatialRelations,
     Isolation,
     Quota,
+    LanguageTags,
+    Title,
     Prefix(String),
     Context(String),
 }
@@ -159,10 +165,11 @@ impl Show {
 
 fn values(settings: Settings) -> Vec<(Key, Value)> {
     let prefixes = settings.prefixes.into_iter().map(|(name, namespace)| (Key::Prefix(name), json!(namespace)));
+    let case = Some(settings.language_tags).filter(|case| *case != LanguageTags::Lower);
     let graphs = Vec::from_iter(settings.ontology_graphs).join(" ");
     [
         (Key::UnionDefaultGraph, json!(settings.union_default_graph)),
-        (Key::Inference, json!(settings.inference.name())),
+        (Key::Inference, json!(settings.ruleset.name())),
         (Key::OntologyGraphs, json!(if graphs.is_empty() { ALL_GRAPHS } else { &graphs })),
         (Key::AllowWarnings, json!(settings.allow_shacl_warnings)),
         (Key::SpatialRelations, json!(settings.spatial_relations)),
@@ -170,6 +177,8 @@ fn values(settings: Settings) -> Vec<(Key, Value)> {
     .into_iter()
     .chain(settings.isolation.map(|level| (Key::Isolation, json!(level.name()))))
     .chain(settings.quota_bytes.map(|bytes| (Key::Quota, json!(size::text(bytes)))))
+    .chain(case.map(|case| (Key::LanguageTags, json!(case.name()))))
+    .chain(settings.title.map(|title| (Key::Title, json!(title))))
     .chain(prefixes)
     .collect()
 }
@@ -192,9 +201,16 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
             client.set_ontology_graphs(&Vec::from_iter(graphs.iter().map(String::as_str))).await?
         }
         Key::Inference => {
-            let level = Inference::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
-            client.set_inference(level.with_context(|| format!("{key} is none, rdfs or owl, not {value:?}"))?).await?
+            let ruleset = Ruleset::ALL.iter().find(|ruleset| ruleset.name().eq_ignore_ascii_case(value));
+            client
+                .set_ruleset(*ruleset.with_context(|| format!("{key} is none, rdfs, rdfs-plus or owl, not {value:?}"))?)
+                .await?
         }
+        Key::LanguageTags => {
+            let case = LanguageTags::of_name(value).with_context(|| format!("{key} is lower or usual, not {value:?}"));
+            client.set_language_tags(case?).await?
+        }
+        Key::Title => client.set_title(Some(value)).await?,
         Key::Context(url) => set_context(client, url, Path::new(value)).await?,
         Key::Prefix(name) => {
             let in_brackets = value.strip_prefix('<').and_then(|rest| rest.strip_suffix('>'));
@@ -206,7 +222,7 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
 
     if matches!(key, Key::Inference | Key::OntologyGraphs) {
         let settings = client.settings(Position::Latest).await?;
-        if settings.inference != Inference::None {
+        if settings.ruleset != Ruleset::None {
             eprintln!("{}", authors_of_axioms(&settings));
         }
     }
@@ -252,6 +268,11 @@ async fn unset(client: &Client, key: &Key, report: Report) -> Result<()> {
         }
         Key::Inference | Key::Quota => return set(client, key, "none", report).await,
         Key::Isolation => return set(client, key, Isolation::default().name(), report).await,
+        Key::LanguageTags => return set(client, key, LanguageTags::default().name(), report).await,
+        Key::Title => {
+            let was_set = client.settings(Position::Latest).await?.title.is_some();
+            client.set_title(None).await.map(|_| was_set)?
+        }
         Key::Prefix(name) => client.remove_prefix(name).await?,
         Key::Context(url) => {
             let was_set = client.contexts(Position::Latest).await?.contains_key(url);
@@ -281,9 +302,12 @@ fn key(text: &str) -> Result<Key, String> {
         None if text == SPATIAL_RELATIONS => Ok(Key::SpatialRelations),
         None if text == ISOLATION => Ok(Key::Isolation),
         None if text == QUOTA => Ok(Key::Quota),
+        None if text == LANGUAGE_TAGS => Ok(Key::LanguageTags),
+        None if text == TITLE => Ok(Key::Title),
         None => Err(format!(
             "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS}, {SPATIAL_RELATIONS}, \
-             {ISOLATION}, {QUOTA}, {CONTEXT}URL and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
+             {ISOLATION}, {QUOTA}, {LANGUAGE_TAGS}, {TITLE}, {CONTEXT}URL and {PREFIX}NAME, such as {PREFIX}ex. \
+             Settings of nodes are in topology.toml"
         )),
     }
 }
@@ -298,6 +322,8 @@ impl fmt::Display for Key {
             Key::SpatialRelations => f.write_str(SPATIAL_RELATIONS),
             Key::Isolation => f.write_str(ISOLATION),
             Key::Quota => f.write_str(QUOTA),
+            Key::LanguageTags => f.write_str(LANGUAGE_TAGS),
+            Key::Title => f.write_str(TITLE),
             Key::Prefix(name) => write!(f, "{PREFIX}{name}"),
             Key::Context(url) => write!(f, "{CONTEXT}{url}"),
         }

@@ -4,7 +4,7 @@ use super::database::{DatabaseConnection, option_in_hints};
 use super::query::{Format, Found, position_of, print};
 use super::{runtime, sparql};
 use anyhow::Result;
-use beam_client::{Inference, Settings, Statement};
+use beam_client::{Ruleset, Settings, Statement};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -31,8 +31,8 @@ pub fn run(Args { command: Command::Check { at, format, connection } }: Args) ->
     runtime()?.block_on(connection.with_client(async |client| {
         let position = position_of(&at, client).await?;
         let settings = client.settings(position).await?;
-        match settings.inference {
-            Inference::None => {
+        match settings.ruleset {
+            Ruleset::None => {
                 eprintln!("Inference is off. A query with --infer gets the level owl, which is checked here.")
             }
             level => eprintln!("The level of inference is {}.", level.name()),

@@ -144,13 +144,15 @@ pub async fn run_with(args: &Args, client: &Client) -> Result<()> {
     load.finish(done).await
 }
 
-/// As [`run_with`], for some of the files that `arguments` stand for. Returns once queries see the facts.
+/// As [`run_with`], for some of the files that `arguments` stand for. Returns once queries see the facts. Also after an
+/// error, `remember` gets the number of the first files that are loaded, which the next call must leave out.
 pub async fn load_files(
     client: &Client,
     connection: &Connection,
     read: &ReadArgs,
     arguments: &[PathBuf],
     found: Vec<PathBuf>,
+    remember: impl FnOnce(usize) -> Result<()>,
 ) -> Result<()> {
     let mut connection = connection.clone();
     connection.timeout = PATIENCE_SECONDS.parse().expect("it is a number");
@@ -172,7 +174,9 @@ pub async fn load_files(
     let (files, named) = (Files { found, others: Vec::new() }, NamedLoad::new());
     let mut load = Load::new(&args, reading, &files, client, &named);
     let done = load.all().await;
-    load.finish(done).await
+    let done = load.finish(done).await;
+    remember(if done.is_ok() { files.found.len() } else { load.hand_over_files() })?;
+    done
 }
 
 /// Ends a load that has succeeded, and says how to undo it.

@@ -33,6 +33,7 @@ mod index;
 mod inference;
 mod iri;
 mod json;
+mod literals;
 pub mod load;
 mod local;
 mod log;

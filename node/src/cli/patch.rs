@@ -64,6 +64,8 @@ pub struct Args {
     skipped: Option<PathBuf>,
     #[command(flatten)]
     odd_terms: super::odd_terms::OddTermsArg,
+    #[command(flatten)]
+    literals: super::literals::LiteralsArg,
     /// The token for the URL of the source. Other users of this machine can see an option, but not the variable
     #[arg(long, env = "BEAM_SOURCE_TOKEN", hide_env_values = true, value_name = "TOKEN", allow_hyphen_values = true)]
     source_token: Option<String>,
@@ -161,6 +163,7 @@ fn at_end(args: &Args) -> AtEnd {
 async fn apply(args: &Args, input: Input, target: Target<'_>) -> Result<()> {
     let skipped = args.skip_invalid.then(|| List::new(args.skipped.clone(), Path::new(SKIPPED)));
     let checks = invalid::checks(skipped, args.odd_terms.get(), List::new(args.odd_terms.list(), Path::new(REPAIRED)));
+    let checks = Checks { literals: args.literals.get(), ..checks };
     let (applied, otherwise) = match input {
         Input::File(reader) => (apply_one(*reader, checks, &target, args.report).await?, "the patch has no changes"),
         Input::Download(server) => {

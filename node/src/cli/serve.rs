@@ -229,8 +229,8 @@ impl<'a> Start<'a> {
         let unloaded = client.env().blocking(move || known.unloaded(files)).await?;
         let (files, sources): (Vec<_>, Vec<_>) = unloaded.into_iter().unzip();
         if !files.is_empty() {
-            load_files(client, &self.connection, &self.args.read, &self.args.files, files).await?;
-            state.add(sources)?;
+            let remember = |loaded| state.add(sources.into_iter().take(loaded));
+            load_files(client, &self.connection, &self.args.read, &self.args.files, files, remember).await?;
         }
         state.add_directories(&self.args.files)?;
         self.until_answering().await;

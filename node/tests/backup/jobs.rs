@@ -28,14 +28,16 @@ impl Site {
 
 #[test]
 fn a_load_of_several_files_fails_if_a_restore_has_taken_some() {
-    const FILES: usize = 600;
+    const FILES: usize = 2000;
     let mut site = Site::new(&[]);
     site.start("");
     let url = site.back_up();
-    (0..FILES).for_each(|n| site.write_file(&format!("files/{n:03}.nt"), &format!("<urn:s{n}> <urn:q> \"{n}\" .\n")));
+    (0..FILES).for_each(|n| site.write_file(&format!("files/{n:04}.nt"), &format!("<urn:s{n}> <urn:q> \"{n}\" .\n")));
 
-    let mut load = Process::spawn(site.command("load files").env("HOME", site.home.path())).unwrap();
-    load.wait_until("some files are loaded", |output| output.contains("003.nt")).unwrap();
+    let mut load =
+        Process::spawn(site.command("load files --batch 1 --in-flight 1").env("HOME", site.home.path())).unwrap();
+    let has_some = || succeeds(&site.command("query").arg("ASK { <urn:s3> ?p ?o }").output().unwrap()).contains("true");
+    load.wait_until("some files are loaded", |_| has_some()).unwrap();
     load.signal(Signal::STOP).unwrap();
     site.lose_and_restore(&url);
     load.signal(Signal::CONT).unwrap();

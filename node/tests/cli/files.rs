@@ -53,7 +53,7 @@ fn json_ld_loses_nothing_silently(cluster: &Cluster) {
     cluster.file("a=b.json", r#"{"@context": {"name": "urn:name"}}"#);
     cluster
         .file("ada.jsonld", r#"{"@context": "https://example.org/c?v=1", "@id": "urn:ada", "name": "Ada", "age": 36}"#);
-    fails(&replace(&["ada.jsonld"]), 1, &["ada.jsonld:1:2", "--context https://example.org/c?v=1=FILE"]);
+    fails(&replace(&["ada.jsonld"]), 1, &["ada.jsonld:1:14", "--context https://example.org/c?v=1=FILE"]);
     fails(&replace(&["ada.jsonld", "--context", "https://example.org/c=none.json"]), 2, &["none.json"]);
     fails(&replace(&["ada.jsonld", "--context", "https://example.org/c?v=1=a=b.json"]), 0, &["1 fact", "\"age\""]);
 

@@ -47,11 +47,8 @@ fn many_small_files_share_transactions_but_fail_and_resume_by_file() {
     assert!(succeeds(&home.run(&["config", "list"])).contains("prefix.p1 = urn:"));
 
     let history = json(&home, &["history"]);
-    let load = history["transactions"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .find_map(|row| row.get("load").filter(|load| load.is_object()));
+    let load =
+        history["rows"].as_array().unwrap().iter().find_map(|row| row.get("load").filter(|load| load.is_object()));
     assert_eq!((&load.unwrap()["transactions"], &load.unwrap()["file_count"]), (&2.into(), &300.into()), "{history}");
 }
 

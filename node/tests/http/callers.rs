@@ -126,7 +126,7 @@ fn odd_terms_need_an_option_and_then_survive_an_export() {
     let rows =
         "TX .\n# transaction 1.1\nA <http://ex.org/%zz[> <urn:p> \"1\"@a-b .\nA <urn:s> <urn:p> <urn:\u{85}> .\nTC .\n";
     let patch = |parameters: &str| beam.post(&format!("/db/default/patch{parameters}"), "application/rdf-patch", rows);
-    patch("").bearer_auth(&root).refused(400, "set the option odd-terms to keep");
+    patch("").bearer_auth(&root).refused(400, "or to keep if Beam has exported the term");
     patch("?odd-terms=keep").bearer_auth(&writer).expect(403);
     patch("?odd-terms=keep").bearer_auth(&root).expect(204);
 

@@ -149,8 +149,11 @@ impl Server {
         };
         let mut process = Process::spawn(command).unwrap();
         process.wait_until("an address is printed", |log| url(log).is_some()).unwrap();
-        let client = plain_http().no_proxy().timeout(PATIENCE).build().unwrap();
-        Server { url: url(&process.output()).unwrap(), process, client }
+        Server::at(url(&process.output()).unwrap(), process)
+    }
+
+    pub fn at(url: String, process: Process) -> Server {
+        Server { url, process, client: plain_http().no_proxy().timeout(PATIENCE).build().unwrap() }
     }
 
     /// Waits for a query, and not for `/health`: a server whose health is checked takes longer to stop.

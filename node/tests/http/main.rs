@@ -19,6 +19,7 @@ mod nodes;
 mod other_store;
 mod page;
 mod patch;
+mod peers;
 mod protocol;
 mod providers;
 mod proxies;

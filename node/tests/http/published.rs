@@ -95,13 +95,14 @@ fn both_protocols_give_a_quoted_triple_the_reifier_that_a_load_gives_it() {
     let iri = |iri: &str| Term::Iri(iri.into());
     let mut binary = BinaryRdf::start(Vec::new(), []).unwrap();
     binary
-        .write(&[Term::Triple(Box::new([iri("urn:a"), iri("urn:p"), one])), iri("urn:by"), iri("urn:java")], None)
+        .write(&[iri("urn:java"), iri("urn:cites"), Term::Triple(Box::new([iri("urn:a"), iri("urn:p"), one]))], None)
         .unwrap();
     beam.post(rdf4j, "application/x-binary-rdf", binary.finish().unwrap()).expect(204);
+    beam.update("INSERT { ?quoted <urn:by> ?who } WHERE { ?who <urn:cites> ?quoted }").expect(204);
     beam.post(
         rdf4j,
         UPDATE,
-        "INSERT { ?s ?p ?o {| <urn:by> <urn:template> |} } { << ?s ?p ?o >> <urn:by> <urn:load> }",
+        "INSERT { ?s ?p ?o {| <urn:by> <urn:template> |} } WHERE { << ?s ?p ?o >> <urn:by> <urn:load> }",
     )
     .expect(204);
     assert_eq!(annotations(), "1,urn:java 1,urn:load 1,urn:rdf4j 1,urn:sparql 1,urn:template 1,urn:turtle");

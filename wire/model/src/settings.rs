@@ -50,6 +50,14 @@ pub fn quota_of(value: &Term) -> Option<u64> {
 #[doc(hidden)]
 pub const ISOLATION: &str = "urn:beam:isolation";
 
+/// The predicate of the setting whose value is the [name](LanguageTags::name) of the case that tags have in responses.
+#[doc(hidden)]
+pub const LANGUAGE_TAGS: &str = "urn:beam:language-tags";
+
+/// The predicate of the setting whose value describes the database to people.
+#[doc(hidden)]
+pub const TITLE: &str = "urn:beam:title";
+
 /// Names the union of all named graphs, as in Apache Jena.
 pub const UNION_GRAPH: &str = "urn:x-arq:UnionGraph";
 
@@ -163,6 +171,74 @@ impl Inference {
     }
 }
 
+/// The levels of [`Inference`], and one between them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Ruleset {
+    /// As [`Inference::None`].
+    #[default]
+    None,
+    /// As [`Inference::Rdfs`].
+    Rdfs,
+    /// Also inverse, symmetric and transitive properties, as in GraphDB's default ruleset. The setting has the value `owl` beside this
+    /// name, and release 0.2.0 follows that.
+    RdfsPlus,
+    /// As [`Inference::Owl`].
+    Owl,
+}
+
+impl Ruleset {
+    /// All of them, each with the rules of those before it.
+    pub const ALL: &[Ruleset] = &[Ruleset::None, Ruleset::Rdfs, Ruleset::RdfsPlus, Ruleset::Owl];
+
+    /// Its name on the command line and in the settings.
+    pub fn name(self) -> &'static str {
+        if self == Ruleset::RdfsPlus { "rdfs-plus" } else { self.level().name() }
+    }
+
+    /// The lowest level that has all of its rules.
+    pub fn level(self) -> Inference {
+        match self {
+            Ruleset::None => Inference::None,
+            Ruleset::Rdfs => Inference::Rdfs,
+            Ruleset::RdfsPlus | Ruleset::Owl => Inference::Owl,
+        }
+    }
+
+    /// The one that the values of the setting name together.
+    #[doc(hidden)]
+    pub fn of_values(values: &[TermId]) -> Ruleset {
+        let is_named = |ruleset: &Ruleset| values.contains(&TermId::of(&Term::string(ruleset.name())));
+        [Ruleset::RdfsPlus, Ruleset::Owl, Ruleset::Rdfs].into_iter().find(is_named).unwrap_or_default()
+    }
+}
+
+/// The case that language tags have over HTTP.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum LanguageTags {
+    /// As they are stored: `en-gb`.
+    #[default]
+    Lower,
+    /// As RFC 5646 recommends: `en-GB`.
+    Usual,
+}
+
+impl LanguageTags {
+    /// Its name on the command line and in the settings.
+    pub fn name(self) -> &'static str {
+        match self {
+            LanguageTags::Lower => "lower",
+            LanguageTags::Usual => "usual",
+        }
+    }
+
+    /// The one with a name.
+    pub fn of_name(name: &str) -> Option<LanguageTags> {
+        [LanguageTags::Lower, LanguageTags::Usual].into_iter().find(|case| case.name().eq_ignore_ascii_case(name))
+    }
+}
+
 /// What the commit of an open transaction checks. At every level, all steps read one version, and the shapes hold.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
@@ -215,6 +291,8 @@ pub struct QuerySettings {
     pub is_union: bool,
     /// See [`INFERENCE`].
     pub inference: Inference,
+    /// The same, more exactly.
+    pub ruleset: Ruleset,
     /// See [`SPATIAL_RELATIONS`].
     pub has_spatial_relations: bool,
 }
@@ -236,10 +314,11 @@ impl QuerySettings {
 
     /// What the facts of those patterns say.
     pub fn of(facts: &[Fact]) -> QuerySettings {
-        let levels = facts.iter().map(|fact| Inference::of_value(fact.object));
+        let ruleset = Ruleset::of_values(&Vec::from_iter(facts.iter().map(|fact| fact.object)));
         QuerySettings {
             is_union: facts.contains(&RESERVED.union_is_on),
-            inference: levels.max().unwrap_or_default(),
+            inference: ruleset.level(),
+            ruleset,
             has_spatial_relations: facts.contains(&RELATIONS_ARE_SPATIAL),
         }
     }

@@ -194,6 +194,8 @@ options! {
         12 required deletes_from_all_graphs: bool,
         /// The graphs of the triples that name none. They take precedence over `deletes_from_all_graphs`.
         13 required template_graphs: TemplateGraphs,
+        /// A step of an open transaction fails if the shapes refuse the changes so far.
+        14 ignorable validates: bool,
     }
 }
 

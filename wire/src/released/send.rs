@@ -222,6 +222,7 @@ fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Trans
         bindings: _,
         deletes_from_all_graphs: _,
         template_graphs: _,
+        validates: _,
     } = options;
     let options =
         RequestOptions { union_default_graph, protects_settings, tenant, federates, infer, purpose: Purpose::Answer };

@@ -28,8 +28,10 @@ pub struct Endpoint {
 /// The servers that have one dataset, and the rules by which they are timed.
 pub struct Contest<'a> {
     pub env: &'a Env,
-    /// The first is Virtuoso.
+    /// The peers come before the clusters.
     pub endpoints: Vec<Endpoint>,
+    /// The names of the peers.
+    pub peers: Vec<&'static str>,
     pub population: Population,
     pub turns: u16,
     pub timeout: Duration,
@@ -43,7 +45,7 @@ struct Runs {
 }
 
 impl Contest<'_> {
-    /// Compares each cluster with Virtuoso, and prints the times. Only a malformed template is an error.
+    /// Compares each cluster with each peer, and prints the times. Only a malformed template is an error.
     pub async fn measure<'t>(&self, template: &'t Template) -> Result<Vec<Comparison<'t>>> {
         let compared = template.draw(self.population, 0)?;
         let mut servers = Vec::new();
@@ -64,9 +66,13 @@ impl Contest<'_> {
             }
         }
         self.print(template, &servers);
-        let virtuoso = servers[0].as_ref().ok();
-        let clusters = self.endpoints.iter().zip(&servers).skip(1);
-        Ok(clusters.map(|(endpoint, runs)| self.compare(template, endpoint, runs.as_ref().ok(), virtuoso)).collect())
+        let mut comparisons = Vec::new();
+        for (cluster, own) in self.endpoints.iter().zip(&servers).skip(self.peers.len()) {
+            for (peer, other) in self.peers.iter().zip(&servers) {
+                comparisons.push(self.compare(template, [&cluster.name, peer], own.as_ref().ok(), other.as_ref().ok()));
+            }
+        }
+        Ok(comparisons)
     }
 
     async fn in_time<T>(&self, request: impl Future<Output = Result<T>>) -> Result<T> {
@@ -86,20 +92,20 @@ impl Contest<'_> {
     fn compare<'t>(
         &self,
         template: &'t Template,
-        endpoint: &Endpoint,
+        [cluster, peer]: [&str; 2],
         own: Option<&Runs>,
-        virtuoso: Option<&Runs>,
+        other: Option<&Runs>,
     ) -> Comparison<'t> {
-        let answers = own.zip(virtuoso).map(|(own, virtuoso)| [&own.answer, &virtuoso.answer]);
-        let difference = answers.and_then(|[own, virtuoso]| own.difference(virtuoso, template.compares_rows_only));
+        let answers = own.zip(other).map(|(own, other)| [&own.answer, &other.answer]);
+        let difference = answers.and_then(|[own, other]| own.difference(other, template.compares_rows_only));
         if let Some(difference) = &difference {
-            eprintln!("{}: {} differs from Virtuoso: {difference}", template.name, endpoint.name);
+            eprintln!("{}: {cluster} differs from {peer}: {difference}", template.name);
         }
         Comparison {
             template,
             own_ms: own.map_or(self.timeout.as_secs_f64() * 1e3, Runs::ms),
             has_failed: own.is_none(),
-            virtuoso_ms: virtuoso.map(Runs::ms),
+            peer_ms: other.map(Runs::ms),
             rows: answers.map(|answers| answers.map(Answer::rows)),
             is_equal: answers.is_some() && difference.is_none(),
         }

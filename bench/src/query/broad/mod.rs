@@ -1,10 +1,10 @@
-//! About a hundred kinds of queries and updates on generated facts, by Beam and by Virtuoso, both over HTTP.
+//! About a hundred kinds of queries and updates on generated facts, by Beam and by its peers, all over HTTP.
 //!
 //! The facts describe a shop and a social network. The templates in `bench/query` follow the kinds of queries in
 //! SPARQLoscope, BSBM, WatDiv and LDBC, but are our own, so the figures cannot be compared with published ones.
 //! One seed determines the facts and all constants. Each execution has new constants, which all servers share.
 //!
-//! Beam is measured as a [database in use](super::live), and Virtuoso right after its bulk load.
+//! Beam is measured as a [database in use](super::live), and a peer right after its bulk load.
 //!
 //! All servers run at the same time and take turns. A failure or a different answer becomes a figure, and the
 //! benchmark goes on. There is one client with one request at a time: throughput and cold caches are not measured.
@@ -18,6 +18,7 @@ mod measure;
 pub mod population;
 mod quads;
 mod report;
+mod small;
 pub mod template;
 
 use super::Memory;
@@ -64,6 +65,9 @@ pub struct Args {
     /// Path of `virtuoso-t` (Debian: virtuoso-opensource-7-bin), with `isql-vt` beside it
     #[arg(long, value_name = "PATH", default_value = "/usr/bin/virtuoso-t")]
     virtuoso: PathBuf,
+    /// Also measure Fuseki 5 with TDB2: the directory with its libraries, which tests/clients/install.sh fetches
+    #[arg(long, value_name = "DIR")]
+    fuseki: Option<PathBuf>,
     #[command(flatten)]
     memory: Memory,
 }
@@ -98,15 +102,15 @@ async fn measure_size(
 ) -> Result<()> {
     let home = tempfile::tempdir()?;
     let file = write_facts(home.path(), population)?;
-    let virtuoso = Peer::virtuoso(&args.virtuoso, &file)?;
-    eprintln!("Virtuoso: loaded in {:.1} s", virtuoso.load_seconds);
-    let mut endpoints = vec![Endpoint { name: virtuoso.name.into(), queries: virtuoso.way(), updates: virtuoso.way() }];
+    let mut peers = vec![Peer::virtuoso(&args.virtuoso, &file)?];
+    peers.extend(args.fuseki.as_deref().map(|libraries| Peer::fuseki(libraries, &file)).transpose()?);
+    let endpoint = |peer: &Peer| Endpoint { name: peer.name.into(), queries: peer.way(), updates: peer.way() };
+    let mut endpoints = Vec::from_iter(peers.iter().map(endpoint));
     let mut clusters = Vec::new();
     for partitions in args.partitions.iter().copied() {
         let beam = live::start_grown(args.memory, &file, partitions).await?;
         SmallWrites::of(&file)?.run_while(&beam, |writes| writes < SMALL_WRITES).await?;
         let gateway = beam.start_gateway()?;
-        eprintln!("Beam in {partitions}: loaded in {:.1} s", beam.load_seconds);
         endpoints.push(Endpoint {
             name: format!("Beam in {partitions}"),
             queries: Way::Http(gateway.address, "/sparql?at=recent"),
@@ -115,17 +119,28 @@ async fn measure_size(
         clusters.push((gateway, beam));
     }
 
+    // Small requests come first, so that Java has compiled Fuseki's code before the templates are timed.
+    let small = small::measure(&endpoints, &file, args.turns).await?;
     let (_, beam) = clusters.first().context("--partitions needs a number")?;
     let timeout = Duration::from_secs(args.timeout.into());
-    let contest = Contest { env: beam.client.env(), endpoints, population, turns: args.turns, timeout };
-    let mut by_cluster = vec![Vec::new(); clusters.len()];
+    let names = Vec::from_iter(peers.iter().map(|peer| peer.name));
+    let contest = Contest { env: beam.client.env(), endpoints, peers: names, population, turns: args.turns, timeout };
+    let mut by_pair = vec![Vec::new(); clusters.len() * peers.len()];
     for template in templates {
-        for (comparisons, comparison) in by_cluster.iter_mut().zip(contest.measure(template).await?) {
+        for (comparisons, comparison) in by_pair.iter_mut().zip(contest.measure(template).await?) {
             comparisons.push(comparison);
         }
     }
-    for (partitions, comparisons) in args.partitions.iter().zip(&by_cluster) {
-        report::add(&format!("{} M in {partitions}", population.millions), comparisons, figures);
+
+    for (cluster, by_peer) in by_pair.chunks(peers.len()).enumerate() {
+        let case = format!("{} M in {}", population.millions, args.partitions[cluster]);
+        let (own_load_seconds, own_small) = (clusters[cluster].1.load_seconds, small[peers.len() + cluster]);
+        for ((peer, comparisons), small) in peers.iter().zip(by_peer).zip(&small) {
+            figures.add_beside(format!("{case}: load"), own_load_seconds, "s", (peer.name, peer.load_seconds));
+            figures.add_beside(format!("{case}: small read"), own_small.read_ms, "ms", (peer.name, small.read_ms));
+            figures.add_beside(format!("{case}: small write"), own_small.write_ms, "ms", (peer.name, small.write_ms));
+            report::add(&case, peer.name, comparisons, figures);
+        }
     }
     Ok(())
 }

@@ -18,7 +18,6 @@ use beam_wire::message::api::CommittedReply;
 use beam_wire::message::open::{ApiCommit, Opened, not_open};
 use beam_wire::message::request::CommitOptions;
 use beam_wire::settings::Isolation;
-use beam_wire::shacl::Violation;
 use beam_wire::{CallError, ClientRole, Code, DatabaseName, Identity, TransactionId, Version};
 use futures::future::BoxFuture;
 use tokio::time::Instant;
@@ -84,10 +83,7 @@ impl Transaction {
         let mut route = Committing { transaction: self, first, steps: &steps, writer: &writer, rights, origin };
 
         let writes = &self.database.writes;
-        let written = writes.commit(&mut route, order).await.map_err(|error| match Violation::of(&error) {
-            Some(violation) if writer.options.scope.read.is_some() => violation.restrict().into(),
-            _ => error,
-        })?;
+        let written = writes.commit(&mut route, order).await.map_err(|error| writer.restrict(error))?;
         if !matches!(written.verdict, Some(Verdict::Duplicate { .. })) {
             return Ok(written.version);
         }

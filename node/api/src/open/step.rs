@@ -16,6 +16,7 @@ use beam_wire::fact::GraphPattern;
 use beam_wire::message::open::{ApiStep, Edit, StepReply, not_open};
 use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::quic::Handle;
+use beam_wire::shacl::Violation;
 use beam_wire::{CallError, Code, Position, Term, Version, codec};
 use futures::FutureExt;
 use std::sync::Arc;
@@ -119,10 +120,35 @@ impl Transaction {
                 }
             }
         }
+        if writer.options.validates {
+            Box::pin(self.validate(&mut progress, &writer, origin)).await?;
+        }
         let kept_in = progress.kept_in.take();
         self.memory_bytes.store(progress.draft.bytes(), Relaxed);
         *slot = Some(progress);
         Ok(StepReply { kept_in })
+    }
+
+    /// Fails as the commit would if the shapes refuse the changes. Only the commit can judge those that have left for the log.
+    async fn validate(&self, progress: &mut Progress, writer: &Writer, origin: &Origin) -> Result<(), CallError> {
+        let (writes, deadline) = (&self.database.writes, origin.deadline);
+        if progress.ahead.is_some() || progress.draft.is_empty() {
+            return Ok(());
+        }
+        let at = match progress.read {
+            Some(read) => read,
+            None => writes.versions.resolve(Position::Latest, deadline).await?,
+        };
+        if !progress.draft.writes_settings_or_shapes() && !writes.has_shapes(at, deadline).await? {
+            return Ok(());
+        }
+
+        let Planner { source, limits, _admitted } = self.planner(at, writer, origin).await?;
+        let preparing = progress.draft.clone().step(Step::PrepareToRead, &source, limits.clone(), &writes.env);
+        let changes = preparing.await.map_err(refusal)?.unwritten().expect("the draft is ready");
+        drop(_admitted);
+        let checked = writes.check_conforms(&changes.as_write(&limits)?, at, deadline).await;
+        checked.map_err(|error| writer.restrict(error))
     }
 
     async fn add(
@@ -268,6 +294,16 @@ impl Transaction {
         let UpdateOptions { scope, tenant, .. } = &*writer.options;
         let limits = self.database.sources.limits_under(scope, tenant.as_ref(), origin.control(), origin.deadline)?;
         Ok(Memory::new(limits.memory_bytes_max, limits.pool))
+    }
+}
+
+impl Writer {
+    /// Leaves the results out of a violation if the user may not read all graphs.
+    pub fn restrict(&self, error: CallError) -> CallError {
+        match Violation::of(&error) {
+            Some(violation) if self.options.scope.read.is_some() => violation.restrict().into(),
+            _ => error,
+        }
     }
 }
 

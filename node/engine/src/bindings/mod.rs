@@ -55,6 +55,11 @@ pub fn parse_term(text: &str) -> std::result::Result<Term, String> {
     Ok(term)
 }
 
+/// The label of the stored node, if a variable or a blank node with this name stands for Jena's `<_:label>`.
+pub fn stored_blank(name: &str) -> Option<String> {
+    beam_sparql::algebra::stored_label(name).map(beam_rdf::label::from_foreign)
+}
+
 /// The term of a variable.
 struct Bound {
     term: oxrdf::Term,

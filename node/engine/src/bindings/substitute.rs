@@ -1,6 +1,6 @@
 //! Puts the terms of bound variables into the algebra.
 
-use super::{Bound, checked};
+use super::{Bound, checked, stored_blank};
 use crate::Result;
 use crate::meter::Meter;
 use crate::rewrite::in_scope;
@@ -9,7 +9,7 @@ use beam_sparql::Child;
 use beam_sparql::algebra::{
     Element, Expression, Form, Name, Operation, PathPattern, Pattern, Quads, Query, TermPattern, TriplePattern, Values,
 };
-use oxrdf::{Literal, Term, Variable};
+use oxrdf::{BlankNode, Literal, Term, Variable};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::{replace, take};
@@ -33,9 +33,17 @@ pub(super) struct Row {
 }
 
 impl<'a> Substitution<'a> {
-    /// Fails if a name or a term is invalid.
-    pub fn new(bindings: &[(String, beam_wire::Term)], meter: &'a Meter<'a>) -> Result<Substitution<'a>> {
-        Ok(Substitution::of(checked(bindings, meter)?, meter))
+    /// Has the bindings of a request, and the stored blank nodes that its text names. Fails if a name or a term is invalid.
+    pub fn new(bindings: &[(String, beam_wire::Term)], text: &str, meter: &'a Meter<'a>) -> Result<Substitution<'a>> {
+        let mut bound = checked(bindings, meter)?;
+        for name in beam_sparql::stored_blanks(text) {
+            meter.take(2 * size_of::<Bound>() + 4 * name.len())?;
+            meter.spend(NODE_STEPS + name.len())?;
+            let node =
+                stored_blank(name).map(|label| Bound { term: BlankNode::new_unchecked(label).into(), constant: None });
+            bound.extend(node.map(|node| (Variable::new_unchecked(name), node)));
+        }
+        Ok(Substitution::of(bound, meter))
     }
 
     pub(super) fn of(bound: BTreeMap<Variable, Bound>, meter: &'a Meter<'a>) -> Substitution<'a> {
@@ -51,12 +59,19 @@ impl<'a> Substitution<'a> {
         self.pattern(&mut query.pattern)?;
         self.restore_projection(&mut query.pattern, projected)?;
 
-        if let Form::Construct(template) = &mut query.form {
-            let mut row = Row::default();
-            template.iter_mut().try_for_each(|triple| self.triple(triple, &mut row))?;
-            row.join_after(&mut query.pattern);
+        let mut row = Row::default();
+        match &mut query.form {
+            Form::Construct(template) => template.iter_mut().try_for_each(|triple| self.triple(triple, &mut row))?,
+            Form::ConstructQuads(template) => template.iter_mut().try_for_each(|quads| self.quads(quads, &mut row))?,
+            _ => {}
         }
+        row.join_after(&mut query.pattern);
         Ok(())
+    }
+
+    fn quads(&self, Quads { graph, triples }: &mut Quads, row: &mut Row) -> Result<()> {
+        graph.iter_mut().try_for_each(|name| self.name(name, row))?;
+        triples.iter_mut().try_for_each(|triple| self.triple(triple, row))
     }
 
     /// Substitutes in the WHERE and the templates of an operation. Other operations have no variables.
@@ -65,10 +80,7 @@ impl<'a> Substitution<'a> {
         self.pattern(&mut modify.pattern)?;
 
         let mut row = Row::default();
-        for Quads { graph, triples } in modify.delete.iter_mut().chain(&mut modify.insert) {
-            graph.iter_mut().try_for_each(|name| self.name(name, &mut row))?;
-            triples.iter_mut().try_for_each(|triple| self.triple(triple, &mut row))?;
-        }
+        modify.delete.iter_mut().chain(&mut modify.insert).try_for_each(|quads| self.quads(quads, &mut row))?;
         row.join_after(&mut modify.pattern);
         Ok(())
     }

@@ -7,6 +7,7 @@ mod block;
 mod demands;
 mod exists;
 mod expressions;
+mod forms;
 mod formulas;
 mod geometries;
 mod hints;
@@ -36,11 +37,12 @@ use crate::meter::Meter;
 use crate::rewrite::Optimization;
 use crate::search::filters::Probe;
 use crate::spatial::Vicinity;
-use beam_sparql::algebra::{Element, Expression, Form, Pattern, Query, TermPattern, TriplePattern};
+use beam_sparql::algebra::{Element, Form, Name, Pattern, Quads, Query};
 use beam_wire::TermId;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::Shape;
 use beam_wire::message::query::Wanted;
+use beam_wire::settings::DEFAULT_GRAPH;
 use block::Block;
 use exists::{Outer, Preamble};
 use foldhash::HashMap;
@@ -56,6 +58,9 @@ const CONSTANT_STEPS: usize = 1000;
 
 /// An expression or a path in a plan is cut off after so many bytes.
 const LABEL_BYTES_MAX: usize = 1000;
+
+/// The variables of the rows of a CONSTRUCT with GRAPH. The default graph has its reserved name there. No SELECT has these names.
+pub const QUAD_COLUMNS: [&str; 4] = ["#subject", "#predicate", "#object", "#graph"];
 
 /// A plan.
 pub struct Compiled {
@@ -221,17 +226,21 @@ impl<'a> Compiler<'a> {
                 (node, Shape::Boolean(false), Vec::new())
             }
             Form::Construct(template) => {
-                let triple = [(); 3].map(|()| self.fresh());
-                (self.construct(pattern, template, triple)?, Shape::Graph, triple.into())
+                let triple = Vec::from_iter((0..3).map(|_| self.fresh()));
+                (self.construct(pattern, template.iter().map(|triple| (triple, None)), &triple)?, Shape::Graph, triple)
             }
-            Form::Describe(resources) => {
-                let block = self.described(pattern, resources)?;
-                let facts = self.any_triple()?;
-                let vars = block.maybe.clone();
-                let columns = facts.all_vars().into();
-                let input = self.node(block);
-                let described = self.modified(input, Modifier::Describe { vars, facts });
-                (self.repeatable(described), Shape::Graph, columns)
+            Form::ConstructQuads(template) => {
+                let quad = Vec::from_iter((0..4).map(|_| self.fresh()));
+                let default = &Name::Iri(NamedNode::new_unchecked(DEFAULT_GRAPH));
+                let quads = template.iter().flat_map(|Quads { graph, triples }| {
+                    triples.iter().map(move |triple| (triple, graph.as_ref().or(Some(default))))
+                });
+                let shape = Shape::Solutions { variables: QUAD_COLUMNS.map(str::to_owned).into() };
+                (self.construct(pattern, quads, &quad)?, shape, quad)
+            }
+            Form::Describe(resources, peer) => {
+                let (described, columns) = self.describe(pattern, resources, *peer)?;
+                (self.repeatable(described), Shape::Graph, columns.into())
             }
         };
         let mut top = &mut root;
@@ -256,63 +265,6 @@ impl<'a> Compiler<'a> {
             },
             self.triples,
         ))
-    }
-
-    /// The rows of DESCRIBE. The resources that it names are described whatever its pattern finds.
-    fn described(&mut self, pattern: &Pattern, resources: &[NamedNode]) -> Result<Block> {
-        let mut branches = Vec::new();
-        if resources.is_empty() || !pattern.projected().is_empty() {
-            branches.push(self.pattern(pattern)?);
-        }
-        if !resources.is_empty() {
-            let var = self.fresh();
-            let ids = resources.iter().map(|iri| self.id(iri.clone())).collect::<Result<_>>()?;
-            branches.push(self.one_of(var, ids));
-        }
-        Ok(if branches.len() == 1 { branches.remove(0) } else { self.union(branches) })
-    }
-
-    fn construct(&mut self, pattern: &Pattern, template: &[TriplePattern], triple: [Var; 3]) -> Result<Node> {
-        let mut block = self.pattern(pattern)?;
-        if self.cx.options.repeatable {
-            block = self.sealed(block, &Bits::default(), Self::repeatable);
-        }
-        let mut templates = Vec::new();
-        for TriplePattern { subject, predicate, object } in template {
-            let mut slot = |term: &TermPattern| match self.template_term(&mut block, term)? {
-                Expression::Iri(iri) => self.constant(iri),
-                Expression::Literal(literal) => self.constant(literal),
-                computed => self.computed(&mut block, &computed).map(Slot::Var),
-            };
-            templates.push([slot(subject)?, slot(&predicate.clone().into())?, slot(object)?]);
-            self.owe(size_of::<[Slot; 3]>());
-            self.settle()?;
-        }
-        let input = self.node(block);
-        let triples = self.modified(input, Modifier::Construct { templates, triple });
-        let distinct = Modifier::Distinct { vars: triple.into_iter().collect(), ordered: self.cx.options.repeatable };
-        Ok(self.modified(triples, distinct))
-    }
-
-    fn template_term(&mut self, block: &mut Block, term: &TermPattern) -> Result<Expression> {
-        Ok(match term {
-            TermPattern::Iri(iri) => Expression::Iri(iri.clone()),
-            TermPattern::Literal(literal) => Expression::Literal(literal.clone()),
-            TermPattern::Variable(variable) => Expression::Variable(variable.clone()),
-            TermPattern::Blank(node) => {
-                let variable = Variable::new_unchecked(format!("_:new {}", node.as_str()));
-                if !self.scope.contains_key(&variable) {
-                    let var = self.var(&variable);
-                    self.bind(block, var, &Expression::call("BNODE", Vec::new()))?;
-                }
-                Expression::Variable(variable)
-            }
-            TermPattern::Triple(triple) => {
-                let parts = [&triple.subject, &triple.predicate.clone().into(), &triple.object];
-                let parts = parts.into_iter().map(|part| self.template_term(block, part)).collect::<Result<_>>()?;
-                Expression::call("TRIPLE", parts)
-            }
-        })
     }
 
     fn ordered(&mut self, block: Block) -> Node {

@@ -11,7 +11,7 @@ use crate::update::overlay::Planned;
 use crate::{Data, Limits, QueryError, Result};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
-use beam_wire::settings::{Inference, RESERVED};
+use beam_wire::settings::{RESERVED, Ruleset};
 use beam_wire::{DatabaseId, Version};
 use foldhash::HashSet;
 use std::collections::VecDeque;
@@ -65,7 +65,7 @@ struct Shared {
 #[derive(Clone, PartialEq)]
 struct Caller {
     database: DatabaseId,
-    level: Inference,
+    level: Ruleset,
     readable: Graphs,
 }
 

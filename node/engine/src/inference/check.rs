@@ -14,7 +14,7 @@ use async_fn_stream::try_fn_stream;
 use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra;
 use beam_wire::message::api::{QueryReply, Shape};
-use beam_wire::settings::Inference;
+use beam_wire::settings::Ruleset;
 use beam_wire::shacl::SH;
 use beam_wire::{Term, TermId, codec};
 use futures::stream::BoxStream;
@@ -84,9 +84,12 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
     for (reason, names) in UNSUPPORTED {
         words.extend(names.split(' ').map(|name| (id_of(&[OWL, name].concat()), reason)));
     }
-    if cx.options.limits.inference < Some(Inference::Owl) {
-        let of_owl = IDS.of_owl().into_iter().chain([IDS.symmetric, IDS.transitive]);
-        words.extend(of_owl.map(|word| (word, "it needs `beam config set inference owl`")));
+    for word in IDS.of_owl().into_iter().chain([IDS.symmetric, IDS.transitive]) {
+        let (level, reason) = match [IDS.inverse, IDS.symmetric, IDS.transitive].contains(&word) {
+            true => (Ruleset::RdfsPlus, "it needs `beam config set inference owl`, or rdfs-plus"),
+            false => (Ruleset::Owl, "it needs `beam config set inference owl`"),
+        };
+        words.extend((cx.options.limits.inference < Some(level)).then_some((word, reason)));
     }
 
     let graphs = OntologyGraphs::read(cx).await?.graphs;

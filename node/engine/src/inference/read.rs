@@ -10,7 +10,7 @@ use crate::dataset::Graphs;
 use crate::provider::terms_with;
 use crate::{Held, Result};
 use beam_wire::TermId;
-use beam_wire::settings::Inference;
+use beam_wire::settings::Ruleset;
 use beam_wire::term::XSD;
 use oxrdf::{NamedNode, Term};
 use std::collections::BTreeSet;
@@ -18,8 +18,10 @@ use std::collections::BTreeSet;
 pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
     let level = cx.options.limits.inference.unwrap_or_default();
     let mut words = vec![IDS.subclass, IDS.subproperty, IDS.domain, IDS.range];
-    if level == Inference::Owl {
-        words.extend(IDS.of_owl().into_iter().chain([IDS.on_property]));
+    match level {
+        Ruleset::Owl => words.extend(IDS.of_owl().into_iter().chain([IDS.on_property])),
+        Ruleset::RdfsPlus => words.push(IDS.inverse),
+        _ => {}
     }
     let mut axioms = Axioms::new(cx, graphs);
     axioms.read_predicates(&words, usize::MAX).await?;
@@ -29,7 +31,7 @@ pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
     axioms.add_inverses(&mut schema);
     axioms.add_edges(&mut schema, cx).await?;
     axioms.add_rules(&mut schema);
-    if level == Inference::Owl {
+    if level >= Ruleset::RdfsPlus {
         axioms.add_characteristics(&mut schema).await?;
     }
 
@@ -45,7 +47,7 @@ pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
 }
 
 /// What the vocabulary says about itself.
-fn built_in(level: Inference) -> Schema {
+fn built_in(level: Ruleset) -> Schema {
     let mut schema = Schema::default();
     schema.terms.extend(iris().into_iter().map(|iri| (id_of(&iri), NamedNode::new_unchecked(iri).into())));
     schema.property_rules.insert(IDS.rdf_type, vec![PropertyRule::Types]);
@@ -54,7 +56,7 @@ fn built_in(level: Inference) -> Schema {
         (IDS.subproperty, IDS.equivalent_property, vec![IDS.property, IDS.object_property, IDS.datatype_property]),
     ] {
         schema.property_rules.insert(order, vec![PropertyRule::Transitive, PropertyRule::Reflexive(classes)]);
-        if level == Inference::Owl {
+        if level == Ruleset::Owl {
             schema.add_property_rule(equivalence, PropertyRule::Mutual(order));
             schema.add_edge(Concept::role(equivalence), Concept::role(order));
             schema.add_edge(Concept::role(equivalence), Concept::role(equivalence).inverse());

@@ -2,13 +2,14 @@
 //!
 //! CONSTRUCT is a projection with several outputs: `{ ?s :a ?x ; :b ?y }` makes two triples of each row. It holds one batch; a DISTINCT
 //! above it drops repeated triples. DESCRIBE returns concise bounded descriptions: the facts of a resource, and then, breadth first, those
-//! of the blank nodes among their objects. It holds all resources that it has described.
+//! of the blank nodes among their objects. For RDF4J, it also goes the other way. It holds all resources that it has described.
 
 use crate::batch::{Batch, Rows, Var, coalesce, rows_for};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::plan::{Slot, Triple};
 use crate::table::KeySet;
+use crate::{Held, Result};
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{StreamExt, TryStreamExt};
@@ -19,14 +20,14 @@ const ROWS_TOGETHER_MIN: usize = 64;
 const FIRST_TRIPLES: usize = 256;
 
 /// Fills templates, row by row. What RDF does not allow is left out.
-pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [[Slot; 3]], triple: [Var; 3]) -> Rows<'a> {
+pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [Vec<Slot>], fact: &'a [Var]) -> Rows<'a> {
     let filled = try_fn_stream(move |out| async move {
         while let Some(batch) = input.try_next().await? {
-            let together =
-                (batch.len / templates.len().max(1)).max(rows_for(cx, 3 * templates.len()).min(ROWS_TOGETHER_MIN));
+            let together = (batch.len / templates.len().max(1))
+                .max(rows_for(cx, fact.len() * templates.len()).min(ROWS_TOGETHER_MIN));
             for rows in batch.chunks(together) {
-                let mut triples = fill(&rows, templates, triple);
-                for (var, is_allowed) in triple.into_iter().zip([is_subject, TermId::is_iri, |_: &TermId| true]) {
+                let mut triples = fill(&rows, templates, fact);
+                for (var, is_allowed) in fact.iter().copied().zip([is_subject, TermId::is_iri, is_any, is_subject]) {
                     triples = cx.filter_by_kind(triples, var, is_allowed)?;
                 }
                 cx.work(together.min(batch.len) * templates.len()).await;
@@ -38,38 +39,69 @@ pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [[Slot; 3]]
     coalesce(cx, filled.boxed(), FIRST_TRIPLES)
 }
 
-fn fill(rows: &Batch, templates: &[[Slot; 3]], triple: [Var; 3]) -> Batch {
-    (0..3).fold(Batch::of(rows.len * templates.len()), |triples, i| {
+fn fill(rows: &Batch, templates: &[Vec<Slot>], fact: &[Var]) -> Batch {
+    (0..fact.len()).fold(Batch::of(rows.len * templates.len()), |triples, i| {
         let columns: Vec<_> = templates.iter().map(|template| template[i].column(rows)).collect();
-        triples.with(triple[i], (0..rows.len).flat_map(|row| columns.iter().map(move |column| column[row])).collect())
+        triples.with(fact[i], (0..rows.len).flat_map(|row| columns.iter().map(move |column| column[row])).collect())
     })
 }
 
-pub fn describe<'a>(cx: Cx<'a>, mut input: Rows<'a>, vars: &'a Bits, facts: &'a Triple) -> Rows<'a> {
+pub fn describe<'a>(
+    cx: Cx<'a>,
+    mut input: Rows<'a>,
+    vars: &'a Bits,
+    facts: &'a Triple,
+    adds_incoming: bool,
+) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         let [subject, _, object] = facts.all_vars();
-        let mut seen = KeySet::new(&Bits::from_iter([subject]));
-        let mut held = cx.memory.hold("the described resources");
-        let mut unseen = |batch: &Batch, var, kind| {
-            let nodes = Batch::of(batch.len).with(subject, batch.column(var).into_owned());
-            let nodes = seen.unseen(&cx.filter_by_kind(nodes, subject, kind)?);
-            held.resize(seen.bytes()).map(|()| nodes)
-        };
+        let mut walks = vec![Walk::new(cx, [subject, object], is_subject)];
+        walks.extend(adds_incoming.then(|| Walk::new(cx, [object, subject], is_any)));
         while let Some(batch) = input.try_next().await? {
-            let mut next = Batch::default();
-            for var in vars.iter() {
-                next.append(unseen(&batch, var, is_subject)?);
-            }
-            while next.len > 0 {
-                let mut found = facts.join(cx, std::mem::take(&mut next), facts.vars());
-                while let Some(triples) = found.try_next().await? {
-                    next.append(unseen(&triples, object, TermId::is_blank)?);
-                    out.emit(triples).await;
+            for walk in &mut walks {
+                let mut next = Batch::default();
+                for var in vars.iter() {
+                    next.append(walk.unseen(cx, &batch, var, walk.is_start)?);
+                }
+                while next.len > 0 {
+                    let mut found = facts.join(cx, std::mem::take(&mut next), facts.vars());
+                    while let Some(triples) = found.try_next().await? {
+                        next.append(walk.unseen(cx, &triples, walk.to, TermId::is_blank)?);
+                        out.emit(triples).await;
+                    }
                 }
             }
         }
         Ok(())
     }))
+}
+
+/// Goes through facts in one direction.
+struct Walk {
+    from: Var,
+    to: Var,
+    /// Whether a term can be at the place `from`.
+    is_start: fn(&TermId) -> bool,
+    seen: KeySet,
+    held: Held,
+}
+
+impl Walk {
+    fn new(cx: Cx<'_>, [from, to]: [Var; 2], is_start: fn(&TermId) -> bool) -> Walk {
+        let (seen, held) = (KeySet::new(&Bits::from_iter([from])), cx.memory.hold("the described resources"));
+        Walk { from, to, is_start, seen, held }
+    }
+
+    /// The terms of one kind in a column that it has not met yet.
+    fn unseen(&mut self, cx: Cx<'_>, batch: &Batch, var: Var, kind: fn(&TermId) -> bool) -> Result<Batch> {
+        let nodes = Batch::of(batch.len).with(self.from, batch.column(var).into_owned());
+        let nodes = self.seen.unseen(&cx.filter_by_kind(nodes, self.from, kind)?);
+        self.held.resize(self.seen.bytes()).map(|()| nodes)
+    }
+}
+
+fn is_any(_: &TermId) -> bool {
+    true
 }
 
 fn is_subject(term: &TermId) -> bool {

@@ -116,8 +116,10 @@ impl Modifier {
             Modifier::Sort(sort) => sort.run(cx, input, vars),
             Modifier::Slice { skip, take } => slice(input, *skip, *take),
             Modifier::Partitioned(_) => unreachable!("it runs its input by itself"),
-            Modifier::Construct { templates, triple } => construct::construct(cx, input, templates, *triple),
-            Modifier::Describe { vars, facts } => construct::describe(cx, input, vars, facts),
+            Modifier::Construct { templates, fact } => construct::construct(cx, input, templates, fact),
+            Modifier::Describe { vars, facts, adds_incoming } => {
+                construct::describe(cx, input, vars, facts, *adds_incoming)
+            }
         }
     }
 }

@@ -97,7 +97,7 @@ impl<'a> Text<'a> {
         let mut calls_out = false;
         let bound = Vec::from_iter(self.bindings.iter().map(|(name, _)| name.as_str()));
         let (mut algebra, footprint) = metered(limits, env, |meter| {
-            let substitution = Substitution::new(self.bindings, meter)?;
+            let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
             let mut query =
                 beam_sparql::parse_query(self.sparql, &self.options(&bound, meter)).map_err(|e| refusal(e, meter))?;
             substitution.query(&mut query)?;
@@ -122,7 +122,7 @@ impl<'a> Text<'a> {
         let mut calls_out = false;
         let bound = Vec::from_iter(self.bindings.iter().map(|(name, _)| name.as_str()));
         let (operations, footprint) = metered(limits, env, |meter| {
-            let substitution = Substitution::new(self.bindings, meter)?;
+            let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
             let update =
                 beam_sparql::parse_update(self.sparql, &self.options(&bound, meter)).map_err(|e| refusal(e, meter))?;
             let mut operations = Vec::with_capacity(update.operations.len());

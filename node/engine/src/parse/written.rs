@@ -98,7 +98,7 @@ impl<'k> Written<'k> {
     pub fn reads_default_graph(&self) -> bool {
         match self.parse() {
             Ok(Parsed::Query(query)) => {
-                query.dataset.is_none() && (matches!(query.form, Form::Describe(_)) || reads_default(&query.pattern))
+                query.dataset.is_none() && (matches!(query.form, Form::Describe(..)) || reads_default(&query.pattern))
             }
             Ok(Parsed::Update(operations)) => operations.iter().any(|operation| match operation {
                 Operation::Modify(modify) => modify.using.is_none() && reads_default(&modify.pattern),
@@ -115,6 +115,14 @@ impl<'k> Written<'k> {
             Ok(Parsed::Update(operations)) => operations.iter().any(reads_relation),
             Err(_) => false,
         }
+    }
+
+    /// A warning, if the text compares LANG with a tag that has capitals.
+    pub fn warning_about_tags(&self) -> Option<String> {
+        let beam_sparql::TagUse::Capitals(tag) = beam_sparql::tag_use(&self.text) else { return None };
+        Some(format!(
+            "LANG never returns {tag:.100}, because Beam stores language tags in lower case: write it so, or use LANGMATCHES"
+        ))
     }
 
     /// Whether the text is a valid update that deletes facts from the default graph.

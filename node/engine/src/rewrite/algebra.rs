@@ -64,7 +64,11 @@ impl<'a> Rewriter<'a> {
                 let names: usize = from.iter().chain(&*to).map(|graph| graph.as_str().len()).sum();
                 self.meter.take(size_of::<Modify>() + 4 * size_of::<TriplePattern>() + names)?;
                 let [from, to] = [from, to].map(|graph| take(graph).filter(|name| name.as_str() != DEFAULT_GRAPH));
-                operations.extend(transfer(*kind, from, to)?);
+                let parts = transfer(*kind, from, to)?;
+                if let Some(Operation::Require { skips: Some(skips @ 1), .. }) = operations.last_mut() {
+                    *skips = parts.len();
+                }
+                operations.extend(parts);
                 return Ok(());
             }
             Operation::Clear(Graphs::One(name)) if name.as_str() == UNION_GRAPH => {
@@ -74,8 +78,9 @@ impl<'a> Rewriter<'a> {
                 operations.push(Operation::Clear(Graphs::Default));
                 return Ok(());
             }
+            Operation::Require { graph, .. } if [DEFAULT_GRAPH, UNION_GRAPH].contains(&graph.as_str()) => return Ok(()),
             Operation::Load { .. } => self.calls_out = true,
-            Operation::Create { .. } | Operation::Clear(_) => {}
+            Operation::Create { .. } | Operation::Clear(_) | Operation::Require { .. } => {}
         }
         operations.push(operation);
         Ok(())
@@ -141,6 +146,10 @@ impl<'a> Rewriter<'a> {
                 triples.iter_mut().try_for_each(|t| self.ends([&mut t.subject, &mut t.object]))
             }
             Pattern::Path(way) => self.ends([&mut way.subject, &mut way.object]),
+            Pattern::Values(values) => {
+                values.cells.iter_mut().flatten().for_each(name_stored_blank);
+                Ok(())
+            }
             _ => Ok(()),
         }
     }
@@ -265,6 +274,14 @@ impl<'a> Rewriter<'a> {
     }
 }
 
+fn name_stored_blank(term: &mut Term) {
+    if let Term::BlankNode(node) = term
+        && let Some(label) = crate::bindings::stored_blank(node.as_str())
+    {
+        *node = BlankNode::new_unchecked(label);
+    }
+}
+
 /// Whether a fact can have a term. `depth` triple terms are around it.
 fn is_possible(term: &TermPattern, depth: usize) -> bool {
     let TermPattern::Triple(triple) = term else { return true };
@@ -328,7 +345,7 @@ fn check_graphs(operation: &mut Operation) -> Result {
         }
         Operation::Transfer { from, to, .. } => from.iter().chain(&*to).try_for_each(|name| check_graph(name.as_str())),
         Operation::Clear(Graphs::One(name)) | Operation::Load { into: Some(name), .. } => check_graph(name.as_str()),
-        Operation::Clear(_) | Operation::Load { .. } | Operation::Create { .. } => Ok(()),
+        Operation::Clear(_) | Operation::Load { .. } | Operation::Create { .. } | Operation::Require { .. } => Ok(()),
     }
 }
 

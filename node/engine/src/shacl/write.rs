@@ -63,6 +63,24 @@ impl Write {
                 self.bytes += size_of::<(TermId, Term)>() + Builder::bytes_of_term(term);
             }
         }
+        self.add_facts(deletes.iter().map(|fact| fact.fact(ids)), inserts.iter().map(|fact| fact.fact(ids)))
+    }
+
+    /// The changes of an update or of an open transaction.
+    pub(crate) fn of_planned(planned: &Planned, limits: &Limits) -> Result<Write> {
+        let mut write = Write::clearing(&planned.clears, limits);
+        write.bytes =
+            planned.terms.values().map(|term| size_of::<(TermId, Term)>() + Builder::bytes_of_term(term)).sum();
+        write.add_facts(planned.deletes.iter().copied(), planned.inserts.iter().copied())?;
+        write.data.terms.clone_from(&planned.terms);
+        Ok(write)
+    }
+
+    fn add_facts(
+        &mut self,
+        deletes: impl ExactSizeIterator<Item = Fact>,
+        inserts: impl ExactSizeIterator<Item = Fact>,
+    ) -> Result<()> {
         self.bytes += deletes.len() * FACT_BYTES + inserts.len() * (FACT_BYTES + INDEXED_BYTES);
         self.held.resize(self.bytes).map_err(|error| match error {
             QueryError::TooLarge { what, .. } => {
@@ -71,12 +89,12 @@ impl Write {
             }
             other => other,
         })?;
-        for fact in deletes.iter().map(|fact| fact.fact(ids)) {
+        for fact in deletes {
             if let Some(planned) = self.changes_of(&fact).filter(|planned| !planned.inserts.contains(&fact)) {
                 planned.delete(fact);
             }
         }
-        for fact in inserts.iter().map(|fact| fact.fact(ids)) {
+        for fact in inserts {
             self.changes_of(&fact).into_iter().for_each(|planned| planned.insert(fact));
         }
         Ok(())

@@ -116,6 +116,11 @@ impl Draft {
         self.written.iter().all(|graphs| rights.may_write(*graphs)) && self.reads.is_within(rights)
     }
 
+    /// Whether a step has written into one of those two graphs.
+    pub fn writes_settings_or_shapes(&self) -> bool {
+        RESERVED.system().iter().any(|graph| self.written.contains(&only(*graph)))
+    }
+
     /// The memory of its changes.
     pub fn bytes(&self) -> usize {
         self.unwritten.bytes
@@ -158,6 +163,11 @@ impl Unwritten {
     pub fn is_empty(&self) -> bool {
         let Planned { deletes, inserts, clears, .. } = &self.planned;
         deletes.is_empty() && inserts.is_empty() && clears.is_empty()
+    }
+
+    /// The same changes, for a validation.
+    pub fn as_write(&self, limits: &Limits) -> Result<crate::Write> {
+        crate::Write::of_planned(&self.planned, limits)
     }
 
     /// The facts of a stored version after these changes.

@@ -174,8 +174,14 @@ impl<'p> Plan<'p> {
 
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
         let mut data_blanks = Blanks::new();
-        for operation in &update.operations {
+        let mut operations = update.operations.iter();
+        while let Some(operation) = operations.next() {
             self.meter.prepare_for(OPERATION_STEPS).await?;
+            if let Operation::Require { graph, skips } = operation
+                && !self.has_facts(graph).await?
+            {
+                operations.by_ref().take(skips.ok_or_else(|| no_source(graph))?).for_each(drop);
+            }
             self.operation(operation, &mut data_blanks).await?;
             self.planned.within(self.limits.facts_max)?;
         }
@@ -228,7 +234,7 @@ impl<'p> Plan<'p> {
             }
             Operation::Clear(graphs) => self.clear(graphs_of(graphs)).await,
             Operation::Create { silent: false, graph } => self.create(graph).await,
-            Operation::Create { .. } => Ok(()),
+            Operation::Create { .. } | Operation::Require { .. } => Ok(()),
             Operation::Load { silent, source, into } => {
                 Box::pin(self.load(source.as_str(), into.as_ref(), *silent)).await
             }
@@ -249,8 +255,7 @@ impl<'p> Plan<'p> {
         let setting =
             if before.is_union != now.is_union && self.limits.default_graph.is_setting && follows_union(modify) {
                 "union-default-graph"
-            } else if before.inference != now.inference && self.limits.inference.is_some() && follows_inference(modify)
-            {
+            } else if before.ruleset != now.ruleset && self.limits.inference.is_some() && follows_inference(modify) {
                 "inference"
             } else if before.has_spatial_relations != now.has_spatial_relations && names_relation(&modify.pattern) {
                 "spatial-relations"
@@ -381,12 +386,16 @@ impl<'p> Plan<'p> {
         self.change(Change::Insert, inserts).await
     }
 
-    /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).
-    async fn create(&mut self, graph: &NamedNode) -> Result<(), QueryError> {
+    async fn has_facts(&mut self, graph: &NamedNode) -> Result<bool, QueryError> {
         let pattern = Pattern { subject: None, predicate: None, object: None, graph: named(graph) };
         self.prepare_to_read(pattern).await?;
         self.reads.record(&pattern);
-        if Overlay::new(self.source, &self.planned).lookup(vec![pattern], 1).await?.facts.is_empty() {
+        Ok(!Overlay::new(self.source, &self.planned).lookup(vec![pattern], 1).await?.facts.is_empty())
+    }
+
+    /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).
+    async fn create(&mut self, graph: &NamedNode) -> Result<(), QueryError> {
+        if !self.has_facts(graph).await? {
             return Ok(());
         }
         let advice = "write CREATE SILENT GRAPH to go on in that case. Nothing was changed";
@@ -519,8 +528,14 @@ fn keep(planned: &mut Planned, meter: &Meter<'_>, term: Term) -> Result<TermId, 
 fn reads(operation: &Operation) -> bool {
     match operation {
         Operation::DeleteData(data) => data.iter().any(is_in_all_graphs),
+        Operation::Require { .. } => true,
         other => matches!(other, Operation::Modify(_) | Operation::Clear(_) | Operation::Create { silent: false, .. }),
     }
+}
+
+fn no_source(graph: &NamedNode) -> QueryError {
+    let advice = "check its name, or write SILENT to skip the operation. Nothing was changed";
+    QueryError::Invalid(format!("No such graph: <{:.200}> has no facts; {advice}", graph.as_str()))
 }
 
 fn named(graph: &NamedNode) -> In {

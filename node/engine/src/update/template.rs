@@ -66,6 +66,9 @@ impl Row<'_> {
             }
             TermPattern::Blank(node) => {
                 self.pay(term.heap_bytes())?;
+                if let Some(label) = crate::bindings::stored_blank(node.as_str()) {
+                    return Ok(Some(Term::Blank(label)));
+                }
                 let new = || Term::Blank(format!("b{:032x}", self.env.random_u128()));
                 Ok(Some(blanks.entry(node).or_insert_with(new).clone()))
             }

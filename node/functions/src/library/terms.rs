@@ -31,6 +31,12 @@ pub static FUNCTIONS: &[Function] = &[
     plain(Keyword("BNODE"), 0..=1, "a new blank node; in one solution, the same for the same text", blank_node)
         .with_volatility(Volatile),
     plain(Iri("urn:beam:function:blank-node"), 1..=1, "the blank node that results show with this label", labelled),
+    plain(
+        Iri(crate::USUAL_CASE),
+        1..=1,
+        "a language tag in the case that RFC 5646 recommends, such as en-GB",
+        usual_case,
+    ),
     plain(Keyword("STRDT"), 2..=2, "the literal with this text and datatype", typed),
     plain(Keyword("STRLANG"), 2..=2, "the literal with this text and language", tagged),
     plain(Keyword("STRLANGDIR"), 3..=3, "the literal with this text, language and direction", tagged),
@@ -82,6 +88,12 @@ fn language<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Er
         (_, None) => Ok("".into()),
         _ => Err(Error::Type),
     }
+}
+
+fn usual_case<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
+    let tag = arguments[0].literal().ok_or(Error::Type)?.value();
+    cx.reserve(tag.len())?;
+    Ok(crate::usual_case(tag).into())
 }
 
 fn direction<'a>(arguments: &[Cell<'a>], _: &dyn Context) -> Result<Cell<'a>, Error> {

@@ -1,9 +1,12 @@
 //! Content negotiation: by the parameter `format`, or else by quality values (RFC 9110, section 12).
+//!
+//! The URLs of Fuseki and RDF4J have the formats of these stores, too. Like Fuseki, its URLs answer in a default format if a request
+//! accepts none.
 
 use crate::http::parameters::Parameters;
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
-use crate::protocols::rdf4j;
+use beam_engine::Peer;
 use beam_rdf::format::Format;
 use beam_rdf::write::RowFormat;
 use hyper::HeaderMap;
@@ -84,69 +87,117 @@ pub const BINARY_RDF: &str = "application/x-binary-rdf";
 /// The word `true` or `false`, which GraphDB's client may ask for.
 const BOOLEAN: &str = "text/boolean";
 
+/// What Fuseki's URLs add for rows.
+const FUSEKI_ROWS: &Offers<RowFormat> =
+    &[("text/plain; charset=utf-8", RowFormat::Table), ("application/sparql-results+thrift", RowFormat::Thrift)];
+const FUSEKI_ROW_NAMES: &Names<RowFormat> =
+    &[(&["text"], FUSEKI_ROWS[0]), (&["sparql"], ROWS[1]), (&["thrift"], FUSEKI_ROWS[1])];
+
+const THRIFT: (&str, Syntax) = ("application/rdf+thrift", Syntax::Thrift);
+const RDF_JSON: (&str, Syntax) = ("application/rdf+json", Syntax::RdfJson);
+
 /// How facts are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Syntax {
     Text(Format),
     Binary,
+    Thrift,
+    RdfJson,
+}
+
+impl Syntax {
+    pub fn has_graphs(self) -> bool {
+        !matches!(self, Syntax::Text(Format::NTriples | Format::Turtle | Format::RdfXml))
+    }
+}
+
+/// The formats in which one result can be sent.
+struct Menu<F> {
+    offers: Vec<(&'static str, F)>,
+    names: Vec<(&'static [&'static str], (&'static str, F))>,
+    /// For a request that accepts none of the offers.
+    fallback: Option<(&'static str, F)>,
+}
+
+impl<F: Copy + PartialEq> Menu<F> {
+    fn only(mut self, is_offered: impl Fn(F) -> bool) -> Menu<F> {
+        self.offers.retain(|(_, format)| is_offered(*format));
+        self.names.retain(|(_, (_, format))| is_offered(*format));
+        self.fallback = self.fallback.map(|own| if is_offered(own.1) { own } else { self.offers[0] });
+        self
+    }
+
+    fn choose(&self, exchange: &Exchange<'_>) -> Result<(&'static str, F), Problem> {
+        match named(&exchange.parameters, &self.names, &self.offers)? {
+            Some(offer) => Ok(offer),
+            None => choose(&exchange.head.headers, &self.offers).or_else(|refusal| self.fallback.ok_or(refusal)),
+        }
+    }
+}
+
+fn of_rows(exchange: &Exchange<'_>) -> Menu<RowFormat> {
+    match exchange.peer() {
+        Some(Peer::Fuseki) => Menu {
+            offers: [ROWS, FUSEKI_ROWS].concat(),
+            names: [ROW_NAMES, FUSEKI_ROW_NAMES].concat(),
+            fallback: Some(ROWS[1]),
+        },
+        _ => Menu { offers: ROWS.into(), names: ROW_NAMES.into(), fallback: None },
+    }
+}
+
+fn of_facts(exchange: &Exchange<'_>) -> Menu<Syntax> {
+    let text = |(media_type, format)| (media_type, Syntax::Text(format));
+    let offers = GRAPHS.iter().copied().map(text).collect();
+    let names = GRAPH_NAMES.iter().map(|(names, offer)| (*names, text(*offer))).collect();
+    let mut menu = Menu { offers, names, fallback: None };
+    match exchange.peer() {
+        Some(Peer::Fuseki) => {
+            menu.offers.extend([THRIFT, RDF_JSON]);
+            menu.names.extend([(&["text"][..], text(GRAPHS[0])), (&["json-rdf"], RDF_JSON), (&["thrift"], THRIFT)]);
+            menu.fallback = Some(text(GRAPHS[0]));
+        }
+        Some(Peer::Rdf4j) => menu.offers.extend([(BINARY_RDF, Syntax::Binary), RDF_JSON]),
+        None => {}
+    }
+    menu
 }
 
 /// The format in which a request wants rows.
 pub fn rows(exchange: &Exchange<'_>) -> Result<(&'static str, RowFormat), Problem> {
-    named(&exchange.parameters, ROW_NAMES, ROWS)?.map_or_else(|| choose(&exchange.head.headers, ROWS), Ok)
+    of_rows(exchange).choose(exchange)
 }
 
 /// The format in which a request wants a boolean; none for a bare word.
 pub fn boolean(exchange: &Exchange<'_>) -> Result<(&'static str, Option<RowFormat>), Problem> {
-    let is_word =
-        || names(&exchange.parameters).next().is_none() && choose(&exchange.head.headers, &[(BOOLEAN, ())]).is_ok();
-    match rows(exchange) {
-        Err(_) if is_word() => Ok((BOOLEAN, None)),
-        chosen => chosen.map(|(media_type, format)| (media_type, Some(format))),
+    let (menu, headers) = (of_rows(exchange).only(|format| format != RowFormat::Thrift), &exchange.head.headers);
+    let is_unnamed = names(&exchange.parameters).next().is_none();
+    if is_unnamed && choose(headers, &menu.offers).is_err() && choose(headers, &[(BOOLEAN, ())]).is_ok() {
+        return Ok((BOOLEAN, None));
     }
+    menu.choose(exchange).map(|(media_type, format)| (media_type, Some(format)))
 }
 
-/// The syntax in which a request wants the triples of a query. Only the RDF4J protocol has binary RDF.
+/// The syntax in which a request wants triples.
 pub fn triples(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
-    if rdf4j::serves(exchange) {
-        return text_or_binary(exchange, GRAPHS.to_vec());
-    }
-    graph(exchange).map(|(media_type, format)| (media_type, Syntax::Text(format)))
+    of_facts(exchange).choose(exchange)
 }
 
-/// The syntax in which a request wants facts with their graphs. A format without graphs is used only if the request prefers it.
+/// The syntax in which a request wants facts with their graphs. One without graphs is used only if the request prefers it.
 pub fn statements(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
-    let mut offers = GRAPHS.to_vec();
-    offers.sort_by_key(|(_, format)| !has_graphs(*format));
-    text_or_binary(exchange, offers)
+    let mut menu = of_facts(exchange);
+    menu.offers.sort_by_key(|(_, syntax)| !matches!(syntax, Syntax::Text(_) if syntax.has_graphs()));
+    menu.choose(exchange)
 }
 
-fn text_or_binary(
-    exchange: &Exchange<'_>,
-    texts: Vec<(&'static str, Format)>,
-) -> Result<(&'static str, Syntax), Problem> {
-    let text = |(media_type, format)| (media_type, Syntax::Text(format));
-    if let Some(offer) = named(&exchange.parameters, GRAPH_NAMES, GRAPHS)? {
-        return Ok(text(offer));
-    }
-    let offers = Vec::from_iter(texts.into_iter().map(text).chain([(BINARY_RDF, Syntax::Binary)]));
-    choose(&exchange.head.headers, &offers)
+/// The syntax in which a request wants the facts of all graphs. Jena's RDF/JSON has no graphs.
+pub fn dataset(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
+    of_facts(exchange).only(|syntax| syntax.has_graphs() && syntax != Syntax::RdfJson).choose(exchange)
 }
 
-pub fn has_graphs(format: Format) -> bool {
-    matches!(format, Format::NQuads | Format::TriG | Format::JsonLd)
-}
-
-/// The format in which a request wants triples.
+/// The format in which a request wants a short document of the gateway's own.
 pub fn graph(exchange: &Exchange<'_>) -> Result<(&'static str, Format), Problem> {
     named(&exchange.parameters, GRAPH_NAMES, GRAPHS)?.map_or_else(|| choose(&exchange.head.headers, GRAPHS), Ok)
-}
-
-/// The format in which a request wants the facts of all graphs.
-pub fn dataset(exchange: &Exchange<'_>) -> Result<(&'static str, Format), Problem> {
-    let offers = Vec::from_iter(GRAPHS.iter().copied().filter(|(_, format)| has_graphs(*format)));
-    let known = Vec::from_iter(GRAPH_NAMES.iter().copied().filter(|(_, (_, format))| has_graphs(*format)));
-    named(&exchange.parameters, &known, &offers)?.map_or_else(|| choose(&exchange.head.headers, &offers), Ok)
 }
 
 /// The values of `format`, and of `output`, as Fuseki calls it. Some clients send several, in the hope that one is known.

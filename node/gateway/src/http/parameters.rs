@@ -19,9 +19,17 @@ struct Parameter {
     is_used: AtomicBool,
 }
 
+/// What the bytes of a form stand for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Charset {
+    Utf8,
+    /// Java's clients also name it for forms that are UTF-8, so those are read as that.
+    Latin1,
+}
+
 impl Parameters {
     /// Adds those of a query string or a form. What is not UTF-8 is refused, since replacing it would change the data.
-    pub fn add(&mut self, encoded: &[u8]) -> Result<(), Problem> {
+    pub fn add(&mut self, encoded: &[u8], charset: Charset) -> Result<(), Problem> {
         for pair in encoded.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             if self.0.len() == PARAMETERS_MAX {
                 let detail = format!("the request has more than {PARAMETERS_MAX} parameters: send fewer");
@@ -29,12 +37,15 @@ impl Parameters {
             }
             let mut parts = pair.splitn(2, |byte| *byte == b'=');
             let name = String::from_utf8_lossy(&decode(parts.next().unwrap_or_default())).into_owned();
-            let value = String::from_utf8(decode(parts.next().unwrap_or_default())).map_err(|_| {
-                let name: String = name.chars().take(100).collect();
-                Problem::invalid(format!(
-                    "the parameter {name:?} is not UTF-8: encode it as UTF-8, then with percent signs"
-                ))
-            })?;
+            let value = match String::from_utf8(decode(parts.next().unwrap_or_default())) {
+                Ok(value) => value,
+                Err(error) if charset == Charset::Latin1 => error.into_bytes().into_iter().map(char::from).collect(),
+                Err(_) => {
+                    let name: String = name.chars().take(100).collect();
+                    let advice = "encode it as UTF-8, then with percent signs";
+                    return Err(Problem::invalid(format!("the parameter {name:?} is not UTF-8: {advice}")));
+                }
+            };
             self.push(&name, value);
         }
         Ok(())
@@ -114,10 +125,10 @@ mod tests {
     fn forms_are_decoded_as_browsers_encode_them() {
         let form = b"a+b=+1%2B1++%C3%A9+&&empty=&bare&odd=%+4%zz%4=%";
         let mut parameters = Parameters::default();
-        assert!(parameters.add(form).is_ok());
+        assert!(parameters.add(form, Charset::Utf8).is_ok());
         let decoded = Vec::from_iter(parameters.0.iter().map(|own| (own.name.clone(), own.value.clone())));
         assert_eq!(decoded, url::form_urlencoded::parse(form).into_owned().collect::<Vec<_>>());
-        assert!(parameters.add(b"a=%E9").is_err());
-        assert!(parameters.add(&b"a&".repeat(PARAMETERS_MAX)).is_err());
+        assert!(parameters.add(b"a=%E9", Charset::Utf8).is_err());
+        assert!(parameters.add(&b"a&".repeat(PARAMETERS_MAX), Charset::Utf8).is_err());
     }
 }

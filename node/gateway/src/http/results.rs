@@ -8,11 +8,13 @@ use crate::http::{deliver, negotiate};
 use crate::pipeline::audit::Record;
 use crate::pipeline::exchange::Exchange;
 use crate::protocols::rdf4j::Window;
+use crate::protocols::tags::Case;
 use crate::rights::Right;
-use beam_client::{Answer, Row, Shape};
+use beam_client::{Answer, DEFAULT_GRAPH, Row, Shape};
+use beam_engine::QUAD_COLUMNS;
 use beam_rdf::format::Format;
 use beam_rdf::write;
-use beam_rdf::write::{BinaryRdf, Rows, Triples, WriteError};
+use beam_rdf::write::{BinaryRdf, RdfJson, Rows, Thrift, Triples, WriteError};
 use beam_wire::{Term, Version};
 use bytes::Bytes;
 use futures::stream::{self, StreamExt};
@@ -35,6 +37,14 @@ pub async fn respond(exchange: &Exchange<'_>, answer: Answer, held: impl Send + 
             };
             return Coding::accepted(&exchange.head.headers).respond(media_type, content);
         }
+        Shape::Solutions { variables } if variables == QUAD_COLUMNS => {
+            let (media_type, syntax) = negotiate::triples(exchange)?;
+            let facts = Box::new(start_rdf(exchange, syntax, answer.version(), &text).await?);
+            (
+                media_type,
+                Serializer::Constructed { facts, has_graphs: syntax.has_graphs() && syntax != Syntax::RdfJson },
+            )
+        }
         Shape::Solutions { variables } => {
             let (media_type, format) = negotiate::rows(exchange)?;
             (media_type, Serializer::Rows(Box::new(Rows::start(format, text.output(), &variables)?)))
@@ -53,8 +63,7 @@ pub async fn respond_with_quads(
     answer: Answer,
     held: impl Send + 'static,
 ) -> Result<Response, Problem> {
-    let (media_type, format) = negotiate::dataset(exchange)?;
-    respond_with_facts(exchange, (media_type, Syntax::Text(format)), answer, held).await
+    respond_with_facts(exchange, negotiate::dataset(exchange)?, answer, held).await
 }
 
 /// As [`respond_with_quads`], but the request may also ask for a format without graphs.
@@ -103,7 +112,10 @@ async fn start_rdf(
     version: Version,
     text: &Text,
 ) -> Result<Serializer, Problem> {
-    let has_prefixes = matches!(syntax, Syntax::Binary | Syntax::Text(Format::Turtle | Format::TriG | Format::RdfXml));
+    let has_prefixes = matches!(
+        syntax,
+        Syntax::Binary | Syntax::Thrift | Syntax::Text(Format::Turtle | Format::TriG | Format::RdfXml)
+    );
     let prefixes = match has_prefixes && exchange.caller.has(Right::ReadPrefixes) {
         true => exchange.known.settings(&exchange.client()?, version).await?.prefixes.clone(),
         false => BTreeMap::new(),
@@ -154,6 +166,7 @@ async fn send(
 struct Chunks {
     answer: Answer,
     window: Window,
+    case: Case,
     /// None after the last row.
     serializer: Option<Serializer>,
     text: Text,
@@ -163,15 +176,24 @@ struct Chunks {
 
 impl Chunks {
     fn new(exchange: &Exchange<'_>, answer: Answer, serializer: Serializer, text: Text) -> Result<Chunks, Problem> {
-        let window = Window::of(exchange)?;
-        Ok(Chunks { answer, window, serializer: Some(serializer), text, rows: 0, record: exchange.record.clone() })
+        let (window, case) = (Window::of(exchange)?, Case::of(exchange, answer.version()));
+        Ok(Chunks {
+            answer,
+            window,
+            case,
+            serializer: Some(serializer),
+            text,
+            rows: 0,
+            record: exchange.record.clone(),
+        })
     }
 
     async fn next(&mut self) -> Result<Vec<u8>, Problem> {
         while self.text.bytes().len() < CHUNK_BYTES {
             let Some(mut serializer) = self.serializer.take() else { break };
             match self.window.next(&mut self.answer).await? {
-                Some(row) => {
+                Some(mut row) => {
+                    self.case.apply(&mut row).await?;
                     serializer.write(row)?;
                     self.rows += 1;
                     self.serializer = Some(serializer);
@@ -194,18 +216,33 @@ enum Serializer {
     Triples(Box<Triples<BufWriter<Text>>>),
     Quads(Box<Triples<BufWriter<Text>>>),
     Binary(BinaryRdf<BufWriter<Text>>),
+    Thrift(Thrift<BufWriter<Text>>),
+    RdfJson(RdfJson<BufWriter<Text>>),
+    /// For a CONSTRUCT with GRAPH. As in Fuseki, a format without graphs gets only the default graph.
+    Constructed {
+        facts: Box<Serializer>,
+        has_graphs: bool,
+    },
 }
 
 impl Serializer {
     fn of_facts(syntax: Syntax, prefixes: BTreeMap<String, String>, text: &Text) -> Result<Serializer, WriteError> {
-        let Syntax::Text(format) = syntax else {
-            return Ok(Serializer::Binary(BinaryRdf::start(text.output(), prefixes)?));
-        };
-        let document = Box::new(Triples::start(format, text.output()).with_prefixes(prefixes));
-        Ok(if negotiate::has_graphs(format) { Serializer::Quads(document) } else { Serializer::Triples(document) })
+        Ok(match syntax {
+            Syntax::Text(format) => {
+                let document = Box::new(Triples::start(format, text.output()).with_prefixes(prefixes));
+                if syntax.has_graphs() { Serializer::Quads(document) } else { Serializer::Triples(document) }
+            }
+            Syntax::Binary => Serializer::Binary(BinaryRdf::start(text.output(), prefixes)?),
+            Syntax::Thrift => {
+                let mut document = Thrift(text.output());
+                prefixes.iter().try_for_each(|(name, namespace)| document.prefix(name, namespace))?;
+                Serializer::Thrift(document)
+            }
+            Syntax::RdfJson => Serializer::RdfJson(RdfJson::start(text.output())),
+        })
     }
 
-    fn write(&mut self, row: Row) -> Result<(), WriteError> {
+    fn write(&mut self, mut row: Row) -> Result<(), WriteError> {
         match self {
             Serializer::Rows(rows) => rows.write(&[row]),
             Serializer::Triples(triples) => triples.write(&[fact_of(row)?.0]),
@@ -213,6 +250,12 @@ impl Serializer {
                 fact_of(row).and_then(|(triple, graph)| quads.write_in_graph(&triple, graph.as_ref()))
             }
             Serializer::Binary(quads) => fact_of(row).and_then(|(triple, graph)| quads.write(&triple, graph.as_ref())),
+            Serializer::Thrift(quads) => fact_of(row).and_then(|(triple, graph)| quads.fact(&triple, graph.as_ref())),
+            Serializer::RdfJson(quads) => fact_of(row).and_then(|(triple, graph)| quads.write(&triple, graph.as_ref())),
+            Serializer::Constructed { facts, has_graphs } => {
+                row.pop_if(|graph| matches!(graph, Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH));
+                if *has_graphs || row.len() == 3 { facts.write(row) } else { Ok(()) }
+            }
         }
     }
 
@@ -221,6 +264,9 @@ impl Serializer {
             Serializer::Rows(rows) => rows.finish()?,
             Serializer::Triples(document) | Serializer::Quads(document) => document.finish()?,
             Serializer::Binary(document) => document.finish()?,
+            Serializer::Thrift(Thrift(output)) => output,
+            Serializer::RdfJson(document) => document.finish()?,
+            Serializer::Constructed { facts, .. } => return facts.finish(),
         };
         Ok(output.flush()?)
     }

@@ -8,7 +8,7 @@ use crate::gateway::Gateway;
 use crate::http::body::{Incoming, Request, Response, SizeLimit, header};
 use crate::http::connection::Connection;
 use crate::http::negotiate;
-use crate::http::parameters::Parameters;
+use crate::http::parameters::{Charset, Parameters};
 use crate::http::problem::{self, Challenge, Problem};
 use crate::mcp;
 use crate::pipeline::audit::Record;
@@ -16,7 +16,7 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read::resolve;
 use crate::pipeline::running::Asked;
 use crate::pipeline::{key, precondition, reserve};
-use crate::protocols::datasets;
+use crate::protocols::fuseki::datasets;
 use crate::protocols::rdf4j::WriteStep;
 use crate::rights::Right;
 use crate::routes::{About, Address, Effect, Errors, Handler};
@@ -152,7 +152,7 @@ async fn serve(
     let Arrival { gateway, to, connection, sender, record, .. } = *arrival;
     let route = to.route;
     let mut parameters = Parameters::default();
-    parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
+    parameters.add(head.uri.query().unwrap_or_default().as_bytes(), Charset::Utf8)?;
     if caller.is_anonymous() && !route.is_public {
         return Err(caller.only_reads());
     }
@@ -188,6 +188,7 @@ async fn serve(
         base: &base,
     };
     let served = ticket.unless_ended(follow_row(&mut exchange, body)).await;
+    gateway.activity.count(&exchange, served.is_ok());
     served.map_err(|problem| complete(&exchange, problem))
 }
 

@@ -15,6 +15,12 @@ pub async fn find(exchange: &Exchange<'_>, name: &DatabaseName) -> Result<Databa
     databases.into_iter().find(|database| database.name == *name).ok_or_else(|| Problem::no_database(name))
 }
 
+/// The databases that the caller may use.
+pub async fn allowed(exchange: &Exchange<'_>) -> Result<Vec<Database>, Problem> {
+    let databases = exchange.client()?.databases().await?;
+    Ok(databases.into_iter().filter(|database| exchange.caller.databases.allows(&database.name)).collect())
+}
+
 /// The entry that has created the database of a request.
 pub async fn created(exchange: &Exchange<'_>) -> Result<LogIndex, Problem> {
     if exchange.database.is_default() {

@@ -11,10 +11,12 @@ use crate::pipeline::known::Known;
 use crate::pipeline::running::Ticket;
 use crate::routes::Route;
 use beam_client::Client;
+use beam_engine::Peer;
 use beam_wire::env::Env;
 use beam_wire::{DatabaseName, Term};
 use futures::TryStreamExt;
 use hyper::StatusCode;
+use hyper::header::USER_AGENT;
 use hyper::http::request::Parts;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,6 +51,17 @@ impl Exchange<'_> {
         &self.head.uri.path()[self.prefix_bytes..]
     }
 
+    /// The store whose meaning the request has. Beam's own clients use some URLs of others, and say that they want that of `/sparql`.
+    pub fn peer(&self) -> Option<Peer> {
+        let is_python = || self.head.headers.get(USER_AGENT).is_some_and(|agent| agent == "beam-rdf");
+        let is_own = || is_python() || self.parameters.all("dialect").any(|name| name == "beam");
+        self.route.peer(self.prefix_bytes > 0).filter(|_| !is_own())
+    }
+
+    pub fn is_for_fuseki(&self) -> bool {
+        self.peer() == Some(Peer::Fuseki)
+    }
+
     /// The rest of its path, for which its route has a `*`.
     pub fn wildcard(&self) -> &str {
         self.path().strip_prefix(self.route.pattern().trim_end_matches('*')).unwrap_or_default()
@@ -63,7 +76,9 @@ impl Exchange<'_> {
     pub fn timeout(&self) -> Result<Duration, Problem> {
         let limit = self.caller.limits.timeout;
         let Some(text) = self.parameters.one("timeout")?.filter(|text| !text.is_empty()) else { return Ok(limit) };
-        match text.parse().map(Duration::try_from_secs_f64) {
+        // Fuseki takes one limit for the first row, and a second one for all.
+        let whole = text.split_once(',').filter(|_| self.is_for_fuseki()).map_or(text, |(_, all)| all.trim());
+        match whole.parse().map(Duration::try_from_secs_f64) {
             Ok(Ok(asked)) => Ok(if asked.is_zero() { limit } else { asked.min(limit) }),
             _ => Err(Problem::invalid(format!("`timeout` must be a number of seconds, not {text:?}"))),
         }

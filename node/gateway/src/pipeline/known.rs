@@ -65,6 +65,12 @@ impl Known {
         }
     }
 
+    /// The settings of the client's database that were read last, at any version.
+    pub fn last_settings(&self, client: &Client) -> Option<Arc<Settings>> {
+        let all = self.settings.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().find(|known| known.database == client.database_name()).map(|known| known.settings.clone())
+    }
+
     /// The settings of the client's database at a version.
     pub async fn settings(&self, client: &Client, at: Version) -> Result<Arc<Settings>, ClientError> {
         let name = client.database_name();

@@ -4,7 +4,7 @@ mod choices;
 mod findings;
 mod form;
 
-pub use choices::{PARAMETERS, is_rdf_star, odd_terms};
+pub use choices::{PARAMETERS, is_rdf_star, literals, odd_terms};
 pub use findings::Findings;
 
 use crate::http::body::{self, Incoming, SizeLimit};
@@ -15,7 +15,9 @@ use crate::pipeline::exchange::Exchange;
 use crate::share::Work;
 use beam_client::{Builder, BulkTransaction, LoadId, NamedLoad, Receipt};
 use beam_engine::MEMORY_BYTES;
-use beam_rdf::read::{Allowance, Contexts, Encoding, Format, Neighbours, Options, Progress, Quad, ReadError};
+use beam_rdf::read::{
+    Allowance, Contexts, Encoding, Format, Neighbours, Options, PeerFormat, Progress, Quad, ReadError,
+};
 use beam_wire::{Code, Term};
 use bytes::{Buf, Bytes};
 use choices::Choices;
@@ -70,9 +72,10 @@ impl Destination {
             Some(Term::Iri(iri)) if !(keeps_default_graph && has_graphs) => iri.clone(),
             _ => store,
         };
-        let Syntax { format, expected, encoding, is_rdf_star } = syntax;
+        let Syntax { format, peer_format, expected, encoding, is_rdf_star } = syntax;
         Options {
             format,
+            peer_format,
             expected,
             encoding,
             is_rdf_star,
@@ -131,6 +134,7 @@ enum Content {
 struct Syntax {
     /// The format that the sender has declared.
     format: Option<Format>,
+    peer_format: Option<PeerFormat>,
     /// The format that a browser has guessed. The content may overrule it.
     expected: Option<Format>,
     encoding: Option<Encoding>,
@@ -200,7 +204,8 @@ impl<'e> Upload<'e> {
             match content {
                 Content::Multipart(boundary) => form::read(&reader, chunks, boundary, &mut sink).await,
                 Content::Document(syntax) => {
-                    let may_need_contexts = matches!(syntax.format, None | Some(Format::JsonLd));
+                    let may_need_contexts =
+                        matches!(syntax.format, None | Some(Format::JsonLd)) && syntax.peer_format.is_none();
                     let contexts = if may_need_contexts { reader.contexts(None).await } else { Contexts::default() };
                     reader.insert("body", syntax, &contexts, chunks, &mut sink).await
                 }
@@ -282,7 +287,11 @@ impl Syntax {
     fn of_body(media_type: Option<&Mime>, choices: &Choices) -> Result<Syntax, Problem> {
         let star = media_type.and_then(|media_type| Format::of_star_name(media_type.essence_str()));
         let format = choices.format.or(star).or(format_of(media_type));
-        if format.is_none() && !media_type.is_some_and(|media_type| PACKED.contains(&media_type.essence_str())) {
+        let peer_format = media_type.and_then(|media_type| PeerFormat::from_name(media_type.essence_str()));
+        if format.is_none()
+            && peer_format.is_none()
+            && !media_type.is_some_and(|media_type| PACKED.contains(&media_type.essence_str()))
+        {
             let types = list(GRAPHS);
             let detail = format!(
                 "Content-Type must be one of {types}, application/zip, or application/octet-stream to let the content decide"
@@ -291,6 +300,7 @@ impl Syntax {
         }
         Ok(Syntax {
             format,
+            peer_format,
             expected: None,
             encoding: choices.encoding.or(encoding(media_type)?),
             is_rdf_star: star.is_some(),
@@ -302,7 +312,8 @@ impl Syntax {
         let star = media_type.and_then(|media_type| Format::of_star_name(media_type.essence_str()));
         let expected = file.and_then(|file| Format::of_input(Path::new(file))).or(star).or(format_of(media_type));
         let encoding = choices.encoding.or(encoding(media_type)?);
-        Ok(Syntax { format: choices.format, expected, encoding, is_rdf_star: star.is_some() })
+        let peer_format = media_type.and_then(|media_type| PeerFormat::from_name(media_type.essence_str()));
+        Ok(Syntax { format: choices.format, peer_format, expected, encoding, is_rdf_star: star.is_some() })
     }
 }
 
@@ -343,9 +354,14 @@ impl Reader<'_> {
         let Choices { base, is_rdf_star, odd_terms, kept_labels, .. } = &self.choices;
         let store = sink.forward.and_then(|forward| forward.base.clone()).unwrap_or_else(|| self.exchange.url("store"));
         let options = sink.to.options(syntax, store);
+        // Jena's client for Fuseki finds its blank nodes again by their labels.
+        let is_of_jena = syntax.peer_format == Some(PeerFormat::Thrift) && self.exchange.is_for_fuseki();
         Options {
             base: base.clone().or(options.base),
-            keeps_labels: kept_labels.is_some() || sink.forward.is_some_and(|forward| forward.keeps_labels),
+            literals: self.choices.literals,
+            keeps_labels: kept_labels.is_some()
+                || is_of_jena
+                || sink.forward.is_some_and(|forward| forward.keeps_labels),
             label_encoding: kept_labels.unwrap_or_default(),
             odd_terms: *odd_terms,
             repairs: sink.uploaded.findings.repairs(),

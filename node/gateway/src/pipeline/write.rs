@@ -169,7 +169,9 @@ fn request_of(statement: &Statement) -> u128 {
     let Statement { bindings, deletes_from_all_graphs, template_graphs, .. } = statement;
     let has_more = !bindings.is_empty() || *deletes_from_all_graphs || *template_graphs != Default::default();
     let more = has_more.then(|| codec::encode(&(bindings, deletes_from_all_graphs, template_graphs)));
-    fingerprint([statement.sparql.as_bytes(), choices.as_bytes()].into_iter().chain(more.as_deref()))
+    // The mark of a dialect may differ between attempts, because it depends on the settings.
+    let (_, text) = beam_engine::Dialect::of(&statement.sparql);
+    fingerprint([text.as_bytes(), choices.as_bytes()].into_iter().chain(more.as_deref()))
 }
 
 async fn upload(
@@ -199,8 +201,8 @@ async fn upload(
     Ok(Committed::at(client.commit_advance(draft.transaction, &advance, timeout).await?.ok_or_else(has_moved)?))
 }
 
-/// Prefixes serve all users, so a token that is confined to some graphs adds none. The facts are committed whatever happens here.
-async fn keep_prefixes(exchange: &Exchange<'_>, prefixes: Vec<(String, String)>) {
+/// Prefixes serve all users, so a token that is confined to some graphs adds none. The write succeeds whatever happens here.
+pub async fn keep_prefixes(exchange: &Exchange<'_>, prefixes: Vec<(String, String)>) {
     let caller = &exchange.caller;
     if caller.has(Right::WriteAll)
         && let Err(error) = exchange.cluster.within(caller.limits.timeout).add_prefixes(prefixes).await

@@ -5,6 +5,7 @@ use crate::http::problem::Problem;
 use beam_rdf::label::from_foreign;
 use beam_rdf::star;
 use beam_wire::{Code, Term};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// The names and terms of a request. Beside its text, a call to an api node has 1 MiB.
@@ -36,7 +37,29 @@ pub fn term(text: &str) -> Result<Term, Problem> {
 fn parse(text: &str) -> Result<Term, String> {
     match text.strip_prefix("_:") {
         Some(label) if !label.is_empty() => Ok(Term::Blank(from_foreign(label))),
-        _ if text.starts_with("<<") && !text.starts_with("<<(") => star::parse_reifier(text),
-        _ => beam_engine::parse_term(text),
+        _ if text.starts_with("<<") && !text.starts_with("<<(") => star::parse_reifier(&with_whole_characters(text)),
+        _ => beam_engine::parse_term(&with_whole_characters(text)),
     }
+}
+
+/// Java writes a character beyond U+FFFF as the escapes of its two halves, which N-Triples does not allow.
+fn with_whole_characters(text: &str) -> Cow<'_, str> {
+    if !text.contains("\\uD") && !text.contains("\\ud") {
+        return text.into();
+    }
+    let unit = |escape: Option<&str>| u16::from_str_radix(escape?.strip_prefix("\\u")?, 16).ok();
+    let pair = |rest: &str| {
+        char::decode_utf16([unit(rest.get(..6))?, unit(rest.get(6..12))?]).next()?.ok().filter(|c| c.len_utf16() == 2)
+    };
+
+    let (mut whole, mut rest) = (String::new(), text);
+    while let Some(at) = rest.find('\\') {
+        let character = pair(&rest[at..]);
+        // The second of two backslashes begins no escape.
+        let length = if character.is_some() { 12 } else { 1 + usize::from(rest[at + 1..].starts_with('\\')) };
+        whole += &rest[..if character.is_some() { at } else { at + length }];
+        whole.extend(character);
+        rest = &rest[at + length..];
+    }
+    (whole + rest).into()
 }

@@ -2,10 +2,12 @@
 
 pub mod bindings;
 pub mod changes;
-pub mod datasets;
+pub mod configuration;
 pub mod description;
+pub mod fuseki;
 pub mod patch;
 pub mod rdf4j;
 pub mod shacl;
 pub mod sparql;
 pub mod store;
+pub mod tags;

@@ -39,7 +39,8 @@ const FORM: &str = "application/x-www-form-urlencoded";
 const MEMORY_BYTES: u64 = 128 << 20;
 
 /// With a misspelt `source` or `graph`, a patch would be applied twice, or to another graph.
-const PARAMETERS: [&str; 8] = ["graph", "default", "dataset", "timeout", "source", "from", "to", "odd-terms"];
+const PARAMETERS: [&str; 9] =
+    ["graph", "default", "dataset", "timeout", "source", "from", "to", "odd-terms", "literals"];
 const POSITION_BYTES_MAX: usize = 2048;
 
 /// Whether a request to the graph store is a patch by its method or its media type.
@@ -181,7 +182,13 @@ async fn read(
             .map_err(|problem| io::Error::other(own_guard.refusal.get_or_init(|| problem).clone()))
     };
     let memory_bytes = exchange.upload_bytes().unwrap_or(MEMORY_BYTES).min(MEMORY_BYTES);
-    let checks = Checks { graph: Some(check_graph), skip: None, odd_terms: upload::odd_terms(exchange)?, repairs };
+    let checks = Checks {
+        graph: Some(check_graph),
+        skip: None,
+        odd_terms: upload::odd_terms(exchange)?,
+        literals: upload::literals(exchange)?,
+        repairs,
+    };
     let parse = move || {
         let mut changes = Changes::new(memory_bytes as usize).guarded_by(Box::new(check));
         let reader = PatchReader::of_body(input, "body", encoding, allowance)?;

@@ -8,13 +8,22 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read::{Wanted, read};
 use crate::pipeline::upload::Upload;
 use beam_client::{DEFAULT_GRAPH, Statement, UNION_GRAPH};
+use beam_rdf::convert::check_iri;
+use beam_wire::shacl::{RESULTS_MAX, SH};
+use beam_wire::term::XSD;
+use beam_wire::{Code, Term};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Answers with the report, whether the data conforms or not.
 pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
-    exchange.parameters.only(&["graph", "at", "timeout", "format", "output"])?;
-    negotiate::graph(exchange)?;
+    let of_fuseki: &[&str] = if exchange.is_for_fuseki() { &["default", "target"] } else { &[] };
+    exchange.parameters.only(&[&["graph", "at", "timeout", "format", "output"], of_fuseki].concat())?;
+    negotiate::triples(exchange)?;
+    let target = exchange.parameters.one("target")?.map(|iri| check_iri(iri).map(|_| Term::Iri(iri.to_owned())));
+    let target = target.transpose().map_err(|reason| Problem::invalid(format!("`target`: {reason}")))?;
     let caller = &exchange.caller;
-    let graph = match exchange.parameters.one("graph")? {
+    let graph = match exchange.parameters.one("graph")?.or(exchange.parameters.one("default")?.and(Some(DEFAULT_GRAPH)))
+    {
         None => None,
         Some("union" | UNION_GRAPH) => Some(UNION_GRAPH),
         Some("default" | DEFAULT_GRAPH) => caller.may_read(None).map(|()| Some(DEFAULT_GRAPH))?,
@@ -30,7 +39,46 @@ pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
             return Err(download::missing(named));
         }
         let answer = exchange.client()?.query_statement(&caller.own(validation), position).await?;
-        Ok((answer.version(), results::respond(exchange, answer, ())))
+        let version = answer.version();
+        let responding = async move {
+            match target {
+                None => results::respond(exchange, answer, ()).await,
+                Some(node) => results::graph(exchange, about(&node, answer.all().await?.triples)?),
+            }
+        };
+        Ok((version, responding))
     };
     read(exchange, Wanted::volatile(), begin).await
+}
+
+/// The part of a report whose results have one focus node.
+fn about(node: &Term, report: Vec<[Term; 3]>) -> Result<Vec<[Term; 3]>, Problem> {
+    let is = |predicate: &Term, name| matches!(predicate, Term::Iri(iri) if iri.strip_prefix(SH) == Some(name));
+    if report.iter().filter(|[_, predicate, _]| is(predicate, "result")).count() >= RESULTS_MAX {
+        let detail = format!(
+            "the graph has {RESULTS_MAX} results or more, so those of `target` may be missing: give the shapes an sh:targetNode"
+        );
+        return Err(Problem::of_code(Code::TooLarge, detail));
+    }
+    let focused = report.iter().filter(|[_, predicate, object]| is(predicate, "focusNode") && object == node);
+    let wanted = BTreeSet::from_iter(focused.map(|[result, ..]| result.clone()));
+
+    let (mut by_subject, mut next) = (BTreeMap::<Term, Vec<[Term; 3]>>::new(), Vec::new());
+    for mut triple in
+        report.into_iter().filter(|[_, predicate, object]| !is(predicate, "result") || wanted.contains(object))
+    {
+        if is(&triple[1], "conforms") {
+            triple[2] = Term::Literal { lexical: wanted.is_empty().to_string(), datatype: format!("{XSD}boolean") };
+            next.push(triple[0].clone());
+        }
+        by_subject.entry(triple[0].clone()).or_default().push(triple);
+    }
+
+    let mut kept = Vec::new();
+    while let Some(subject) = next.pop() {
+        let triples = by_subject.remove(&subject).unwrap_or_default();
+        next.extend(triples.iter().map(|[.., object]| object.clone()));
+        kept.extend(triples);
+    }
+    Ok(kept)
 }

@@ -2,7 +2,7 @@
 
 use crate::http::body::{self, Incoming, Response, SizeLimit, empty, header, json, whole};
 use crate::http::encoding::Coding;
-use crate::http::parameters::Parameters;
+use crate::http::parameters::{Charset, Parameters};
 use crate::http::problem::Problem;
 use crate::http::results;
 use crate::pipeline::conditional::Committed;
@@ -10,12 +10,13 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::precondition;
 use crate::pipeline::read::{Wanted, read};
 use crate::pipeline::write::{Change, write};
-use crate::protocols::{bindings, description, rdf4j};
+use crate::protocols::{bindings, description, rdf4j, tags};
 use crate::rights::Right;
 use crate::share::{Permit, Work};
 use beam_client::{ClientError, Dataset, Notice, SETTINGS_GRAPH, Statement, TEXT_BYTES_MAX, TextTooLong};
-use beam_engine::{Limits, MEMORY_BYTES, QueryError, Request, STAR_VERSION, Text, decode};
+use beam_engine::{Dialect, Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
 use beam_wire::env::Control;
+use beam_wire::own::is_own_statement;
 use beam_wire::{Code, Term};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -41,8 +42,8 @@ const BODIES: [(&str, Option<&str>); 3] = [
 /// Functions whose results do not depend on the version alone.
 const VOLATILE: [&str; 4] = ["now", "rand", "uuid", "struuid"];
 
-/// The header that names the [`Notice`] of an update.
-const NOTICE: &str = "beam-notice";
+/// The header that says why a request may not have done what was meant.
+pub const NOTICE: &str = "beam-notice";
 
 /// An endpoint of the protocol.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,7 +71,15 @@ pub fn is_sent(head: &Parts) -> bool {
 /// Answers a request to a SPARQL endpoint.
 pub async fn serve(exchange: &mut Exchange<'_>, endpoint: Endpoint, body: Incoming) -> Result<Response, Problem> {
     let is_post = exchange.head.method == Method::POST;
-    let _long_text = if is_post { read_body(exchange, body).await? } else { None };
+    let _long_text = match is_post {
+        true if exchange.is_for_fuseki() && !exchange.head.headers.contains_key(CONTENT_TYPE) => {
+            // Without a text in the URL, Fuseki takes the body for the update.
+            let has_text = operation(exchange)?.is_some();
+            if has_text || endpoint == Endpoint::Query { None } else { read_as(exchange, Some("update"), body).await? }
+        }
+        true => read_body(exchange, body).await?,
+        false => None,
+    };
     match operation(exchange)? {
         Some((Request::Query, _)) if endpoint == Endpoint::Update => Err(Problem::invalid(format!(
             "this endpoint takes only updates: send queries to {}",
@@ -100,7 +109,17 @@ pub async fn check(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
 
 /// Adds the body to the parameters. Returns the place of a long one, which must be held as long as its text.
 pub async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Option<Permit>, Problem> {
-    let parameter = parameter_of(&exchange.head.headers)?;
+    read_as(exchange, parameter_of(&exchange.head.headers)?, body).await
+}
+
+/// As [`read_body`], for the body of one parameter, or else of a form.
+async fn read_as(
+    exchange: &mut Exchange<'_>,
+    parameter: Option<&'static str>,
+    body: Incoming,
+) -> Result<Option<Permit>, Problem> {
+    let charset =
+        if exchange.is_for_fuseki() && names_latin_1(&exchange.head.headers) { Charset::Latin1 } else { Charset::Utf8 };
     // A form may have three bytes for each one of the text.
     let bytes = if parameter.is_some() { TEXT_BYTES_MAX } else { 3 * TEXT_BYTES_MAX + FORM_BYTES_MAX } as u64;
     let advice = "split it, send data to /store, or use `beam load`";
@@ -110,13 +129,13 @@ pub async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Op
     receive(exchange, &mut chunks, &mut content, SHORT_BYTES_MAX).await?;
     if content.len() <= SHORT_BYTES_MAX {
         if coding == Coding::Identity {
-            exchange.parameters.append(parameters_of(content, parameter)?);
+            exchange.parameters.append(parameters_of(content, parameter, charset)?);
             return Ok(None);
         }
         let short = coding.decode(&content, SHORT_BYTES_MAX as u64 + 1)?;
         limit.check(short.len() as u64)?;
         if short.len() <= SHORT_BYTES_MAX {
-            exchange.parameters.append(parameters_of(short, parameter)?);
+            exchange.parameters.append(parameters_of(short, parameter, charset)?);
             return Ok(None);
         }
     }
@@ -125,7 +144,7 @@ pub async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Op
     let decode = move || {
         let content = if coding == Coding::Identity { content } else { coding.decode(&content, limit.bytes + 1)? };
         limit.check(content.len() as u64)?;
-        parameters_of(content, parameter)
+        parameters_of(content, parameter, charset)
     };
     let parameters = exchange.env().blocking(decode).await?;
     exchange.parameters.append(parameters);
@@ -151,14 +170,22 @@ async fn receive(
 }
 
 /// The parameters of a form, or the one whose value the body is.
-fn parameters_of(content: Vec<u8>, parameter: Option<&str>) -> Result<Parameters, Problem> {
+fn parameters_of(content: Vec<u8>, parameter: Option<&str>, charset: Charset) -> Result<Parameters, Problem> {
     let mut parameters = Parameters::default();
     let not_text = |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
     match parameter {
         Some(parameter) => parameters.push(parameter, decode(content).map_err(not_text)?),
-        None => parameters.add(&content)?,
+        None => parameters.add(&content, charset)?,
     }
     Ok(parameters)
+}
+
+fn names_latin_1(headers: &HeaderMap) -> bool {
+    let has_charset = header(headers, CONTENT_TYPE).is_some_and(|media_type| media_type.contains(';'));
+    let is_latin_1 = |media_type: mime::Mime| {
+        media_type.get_param(mime::CHARSET).is_some_and(|name| name == "iso-8859-1" || name == "latin1")
+    };
+    has_charset && body::media_type(headers).is_some_and(is_latin_1)
 }
 
 /// The parameter whose value the body is; none if it is a form.
@@ -216,8 +243,11 @@ pub async fn run_query(exchange: &Exchange<'_>, statement: &Statement) -> Result
     let asked = (text, &statement.scope.dataset, choices, &statement.bindings);
 
     let begin = |position| async move {
-        match exchange.client()?.query_statement(statement, position).await {
-            Ok(answer) => Ok((answer.version(), results::respond(exchange, answer, ()))),
+        match tags::query(exchange, statement, position).await {
+            Ok((answer, run)) => {
+                let version = answer.version();
+                Ok((version, async move { Ok(tags::with_notice(results::respond(exchange, answer, ()).await?, &run)) }))
+            }
             Err(error) => Err(Box::pin(explain(exchange, Request::Query, text, error)).await),
         }
     };
@@ -226,7 +256,8 @@ pub async fn run_query(exchange: &Exchange<'_>, statement: &Statement) -> Result
 
 async fn update(exchange: &Exchange<'_>, endpoint: Endpoint, text: &str) -> Result<Response, Problem> {
     exchange.caller.require(Right::Write)?;
-    run_update(exchange, endpoint, &statement(exchange, Request::Update, text)?, exchange.timeout()?).await
+    let statement = tags::complete(exchange, statement(exchange, Request::Update, text)?).await?;
+    run_update(exchange, endpoint, &statement, exchange.timeout()?).await
 }
 
 /// Commits a statement from [`statement`], and answers as an endpoint does.
@@ -236,9 +267,9 @@ pub async fn run_update(
     statement: &Statement,
     timeout: Duration,
 ) -> Result<Response, Problem> {
-    let reply = Reply::of(exchange, endpoint)?;
+    let reply = Reply::of(exchange, endpoint);
     match write(exchange, Change::Update(statement, timeout)).await {
-        Ok(written) => Ok(written.label(reply.respond(&written.committed))),
+        Ok(written) => Ok(written.label(tags::with_notice(reply.respond(&written.committed), statement))),
         Err(problem) => Err(explain(exchange, Request::Update, &statement.sparql, problem).await),
     }
 }
@@ -253,13 +284,13 @@ enum Reply {
 }
 
 impl Reply {
-    fn of(exchange: &Exchange<'_>, endpoint: Endpoint) -> Result<Reply, Problem> {
-        Ok(match endpoint {
+    fn of(exchange: &Exchange<'_>, endpoint: Endpoint) -> Reply {
+        match endpoint {
             _ if exchange.wants_representation() => Reply::Counts,
             Endpoint::Both => Reply::Nothing,
-            _ if parameter_of(&exchange.head.headers)?.is_none() => Reply::Confirmation,
+            _ if parameter_of(&exchange.head.headers).is_ok_and(|parameter| parameter.is_none()) => Reply::Confirmation,
             _ => Reply::Nothing,
-        })
+        }
     }
 
     fn respond(self, committed: &Committed) -> Response {
@@ -300,7 +331,7 @@ pub async fn query_statement(exchange: &Exchange<'_>, text: &str) -> Result<Stat
     let has_own_base = rdf4j::base_iri(exchange)?.is_some();
     let may_name_it = binds_it || has_own_base || text.contains("urn:") || text.contains('\\');
     let names_it = statement.scope.dataset.as_ref().is_some_and(lists_it)
-        || (may_name_it && Box::pin(parse(exchange, Request::Query, text)).await?.names_settings);
+        || (may_name_it && Box::pin(parse(exchange, Request::Query, &statement.sparql)).await?.names_settings);
     if names_it { Err(refusal) } else { Ok(statement) }
 }
 
@@ -319,11 +350,14 @@ pub fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Resul
     let infers = exchange.parameters.switch("infer")?.or(exchange.parameters.switch("reasoning")?);
     let deletes_from_all = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(false);
 
-    // The declaration is on the first line, so that errors name the sender's lines. One in the text overrides it.
     let has_triples = request == Request::Update && (text.contains("<<") || text.contains("{|"));
-    let is_star = has_triples && crate::pipeline::upload::is_rdf_star(exchange)?;
-    let text =
-        if is_star { &format!("VERSION \"{STAR_VERSION}\" {}", text.trim_start_matches('\u{FEFF}')) } else { text };
+    let dialect = Dialect {
+        peer: exchange.peer(),
+        has_prefixes: rdf4j::serves(exchange),
+        is_star: has_triples && crate::pipeline::upload::is_rdf_star(exchange)?,
+        has_usual_case: false,
+    };
+    let text = if is_own_statement(text) { text.into() } else { dialect.mark(text) };
 
     let mut statement = exchange.caller.own(Statement::new(text).base_iri(base_iri(exchange)?));
     statement.scope.dataset = dataset;

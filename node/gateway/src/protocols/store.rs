@@ -135,7 +135,7 @@ fn fuseki_target(exchange: &Exchange<'_>) -> Result<Target, Problem> {
 
 async fn read_graph(exchange: &Exchange<'_>, graph: Option<&str>) -> Result<Response, Problem> {
     exchange.caller.may_read(term(graph).as_ref())?;
-    let (media_type, _) = negotiate::graph(exchange)?;
+    let (media_type, _) = negotiate::triples(exchange)?;
     let is_head = exchange.head.method == Method::HEAD;
 
     let respond = move |version| async move {

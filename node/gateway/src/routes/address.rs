@@ -12,9 +12,9 @@ use percent_encoding::percent_decode_str;
 pub struct Address {
     /// If no row of its path has its method, this is the first of them.
     pub route: &'static Route,
-    /// None outside of `/db/NAME` and `/repositories/NAME`.
+    /// None unless the path names a database.
     pub database: Option<Result<DatabaseName, DatabaseNameError>>,
-    /// The length of `/db/NAME`, `/db/$` or `/repositories/NAME` in the path, or zero.
+    /// The length of its mount in the path, such as that of `/db/NAME`, or zero.
     pub prefix_bytes: usize,
 }
 
@@ -55,7 +55,9 @@ fn rows_beside<'h>(route: &'static Route, head: &'h Parts) -> impl Iterator<Item
 }
 
 fn mount_of(path: &str) -> (Mount, Option<Result<DatabaseName, DatabaseNameError>>, usize) {
-    for (beginning, mount) in [("/db/", Mount::Dataset), ("/repositories/", Mount::Repository)] {
+    for (beginning, mount) in
+        [("/db/", Mount::Dataset), ("/repositories/", Mount::Repository), ("/rest/repositories/", Mount::GraphDb)]
+    {
         let Some(below) = path.strip_prefix(beginning).filter(|below| !below.trim_matches('/').is_empty()) else {
             continue;
         };

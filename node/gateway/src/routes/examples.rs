@@ -43,6 +43,7 @@ fn example_of(route: &Route) -> Example {
         Mount::Dataset | Mount::Database => "/db/shop",
         Mount::Administration => "/db/$",
         Mount::Repository => "/repositories/shop",
+        Mount::GraphDb => "/rest/repositories/shop",
     };
     let [rest, media_type, body] = route.example;
     let url = [mount, route.path.trim_end_matches('*'), rest].concat();

@@ -15,6 +15,7 @@ use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::rights::Right;
 use crate::share::Work;
+use beam_engine::Peer;
 use futures::future::BoxFuture;
 use hyper::Method;
 use hyper::http::request::Parts;
@@ -76,6 +77,8 @@ enum Mount {
     Administration,
     /// `/repositories/NAME`.
     Repository,
+    /// `/rest/repositories/NAME`.
+    GraphDb,
 }
 
 pub(crate) type Answering<'a> = BoxFuture<'a, Result<Response, Problem>>;
@@ -193,6 +196,16 @@ impl Route {
     /// Its path below the database, with a `*` for the part that varies.
     pub fn pattern(&self) -> &'static str {
         self.path
+    }
+
+    /// The store whose URL it has. `/sparql` and `/shacl` are Fuseki's only below `/db/NAME`.
+    pub fn peer(&self, names_database: bool) -> Option<Peer> {
+        match self.mount {
+            Mount::Dataset => Some(Peer::Fuseki),
+            Mount::Database if names_database && matches!(self.path, "/sparql" | "/shacl") => Some(Peer::Fuseki),
+            Mount::Repository => Some(Peer::Rdf4j),
+            _ => None,
+        }
     }
 
     fn has_path(&self, path: &str) -> bool {

@@ -2,16 +2,19 @@
 
 use super::About::{Cluster, NewDatabase, UnreadDatabase};
 use super::Effect::{Reads, Reports, Steps, Writes, WritesInTransaction, WritesPlainly};
-use super::Mount::{Administration, Database, Dataset, Repository, Root};
-use super::{Errors, Family, Handler, Route};
+use super::Mount::{Administration, Database, Dataset, GraphDb, Repository, Root};
+use super::{Answering, Errors, Family, Handler, Route};
+use crate::http::body::Incoming;
 use crate::page::{self, emptied, history, plan, running, settings};
+use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key;
+use crate::protocols::fuseki::{activity, datasets};
 use crate::protocols::rdf4j::selection::Selection;
 use crate::protocols::rdf4j::statements::{self, Form};
-use crate::protocols::rdf4j::{self, namespaces, operation, repositories, transaction};
+use crate::protocols::rdf4j::{self, graphdb, namespaces, operation, repositories, transaction};
 use crate::protocols::sparql::{self, Endpoint as Sparql};
 use crate::protocols::store::{self, Endpoint as Store};
-use crate::protocols::{changes, datasets, shacl};
+use crate::protocols::{changes, shacl};
 use crate::rights::Right;
 use crate::share::Work;
 use crate::{login, mcp};
@@ -44,11 +47,17 @@ const CONFIG: [&str; 2] = [
     "@prefix c: <tag:rdf4j.org,2023:config/> . [] a c:Repository ; c:rep.impl [ c:rep.type 'openrdf:SailRepository' ; \
      c:sail.impl [ c:sail.type 'openrdf:MemoryStore' ] ] .",
 ];
+const NEW_REPOSITORY: [&str; 2] = ["application/json", r#"{"id": "shop-new"}"#];
 const TOOL_CALL: [&str; 2] = [
     "application/json",
     r#"{"jsonrpc": "2.0", "id": 1, "method": "tools/call",
         "params": {"name": "update", "arguments": {"update": "INSERT DATA { <urn:new> <urn:p> 1 }"}}}"#,
 ];
+
+fn metrics<'a>(exchange: &'a mut Exchange<'_>, _: Incoming) -> Answering<'a> {
+    let gateway = exchange.gateway;
+    Box::pin(gateway.monitor.prometheus(exchange, gateway.site.tls.as_deref(), gateway.audit.as_ref()))
+}
 
 pub static ROUTES: &[Route] = &[
     // The SPARQL Protocol, and Fuseki's names for it.
@@ -267,6 +276,42 @@ pub static ROUTES: &[Route] = &[
     })
     .about(Cluster)
     .example("shop", NO_BODY),
+    Route::new(&FUSEKI, Administration, ("POST", "/datasets/*"), Reports, |exchange, _| {
+        Box::pin(datasets::set_state(exchange))
+    })
+    .about(Cluster)
+    .example("shop?state=active", NO_BODY),
+    Route::new(&FUSEKI, Administration, ("GET, HEAD, POST", "/stats"), Reports, |exchange, _| {
+        Box::pin(activity::all_counts(exchange))
+    })
+    .about(Cluster),
+    Route::new(&FUSEKI, Administration, ("GET, HEAD, POST", "/stats/*"), Reports, |exchange, _| {
+        Box::pin(activity::counts(exchange))
+    })
+    .about(Cluster)
+    .example("shop", NO_BODY),
+    Route::new(&FUSEKI, Administration, ("POST", "/compact/*"), Steps, |exchange, _| {
+        Box::pin(activity::compact(exchange))
+    })
+    .about(Cluster)
+    .example("shop", NO_BODY),
+    Route::new(&FUSEKI, Administration, ("GET, HEAD, POST", "/tasks"), Reports, |exchange, _| {
+        Box::pin(activity::tasks(exchange))
+    })
+    .about(Cluster),
+    Route::new(&FUSEKI, Administration, ("GET, HEAD, POST", "/tasks/*"), Reports, |exchange, _| {
+        Box::pin(activity::task(exchange))
+    })
+    .about(Cluster)
+    .example("unknown", NO_BODY),
+    Route::new(&FUSEKI, Administration, ("GET, HEAD, POST", "/backups-list"), Reports, |_, _| {
+        Box::pin(activity::backups())
+    })
+    .about(Cluster),
+    Route::new(&METRICS, Administration, ("GET, HEAD", "/metrics"), Reports, metrics)
+        .about(Cluster)
+        .needs(Right::Monitor)
+        .uncounted(),
     Route::new(&FUSEKI, Administration, ("GET, HEAD, POST", "/server"), Reports, |exchange, _| {
         Box::pin(datasets::server(exchange))
     })
@@ -285,10 +330,6 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, Root, ("GET, HEAD", "/protocol"), Reports, |_, _| Box::pin(rdf4j::protocol()))
         .about(Cluster)
         .public(),
-    Route::new(&RDF4J, Root, ("GET, HEAD", "/rest/security/authenticated-user"), Reports, |exchange, _| {
-        Box::pin(rdf4j::user(exchange))
-    })
-    .about(Cluster),
     Route::new(&RDF4J, Root, ("GET, HEAD", "/repositories"), Reports, |exchange, _| {
         Box::pin(repositories::list(exchange))
     })
@@ -308,6 +349,10 @@ pub static ROUTES: &[Route] = &[
         Box::pin(repositories::drop_database(exchange, body))
     })
     .needs(Right::ManageDatabases),
+    Route::new(&RDF4J, Repository, ("GET, HEAD", "/health"), Reports, |exchange, _| {
+        Box::pin(graphdb::health(exchange))
+    })
+    .public(),
     Route::new(&RDF4J, Repository, ("GET, HEAD", "/config"), Reads, |exchange, _| {
         Box::pin(repositories::describe(exchange))
     })
@@ -372,7 +417,6 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, Repository, ("PUT", "/namespaces/*"), Writes, |exchange, body| {
         Box::pin(namespaces::set(exchange, body))
     })
-    .needs(Right::Write)
     .example("new", ["text/plain", "urn:new:"]),
     Route::new(&RDF4J, Repository, ("DELETE", "/namespaces/*"), Writes, |exchange, body| {
         Box::pin(namespaces::remove(exchange, body))
@@ -414,17 +458,48 @@ pub static ROUTES: &[Route] = &[
     Route::new(&RDF4J, Repository, ("", "*"), Reports, |_, _| Box::pin(async { Err(rdf4j::unknown()) }))
         .public()
         .example("/unknown", NO_BODY),
-    // Monitoring, signing in, and the files of the web page.
-    Route::new(&METRICS, Root, ("GET, HEAD", "/metrics"), Reports, |exchange, _| {
-        Box::pin(exchange.gateway.monitor.prometheus(
-            exchange,
-            exchange.gateway.site.tls.as_deref(),
-            exchange.gateway.audit.as_ref(),
-        ))
+    // GraphDB's administration.
+    Route::open(
+        &RDF4J,
+        "/rest/login",
+        Handler::SignIn(|gateway, head, body, _| Box::pin(graphdb::log_in(gateway, head, body))),
+    ),
+    Route::open(
+        &RDF4J,
+        "/rest/login/*",
+        Handler::SignIn(|gateway, head, body, _| Box::pin(graphdb::log_in(gateway, head, body))),
+    ),
+    Route::new(&RDF4J, Root, ("GET, HEAD", "/rest/security/authenticated-user"), Reports, |exchange, _| {
+        Box::pin(graphdb::user(exchange))
+    })
+    .about(Cluster),
+    Route::new(&RDF4J, Root, ("GET, HEAD", "/rest/repositories"), Reports, |exchange, _| {
+        Box::pin(graphdb::list(exchange))
     })
     .about(Cluster)
-    .needs(Right::Monitor)
-    .uncounted(),
+    .public(),
+    Route::new(&RDF4J, Root, ("POST", "/rest/repositories"), WritesPlainly, |exchange, body| {
+        Box::pin(graphdb::create(exchange, body))
+    })
+    .about(Cluster)
+    .needs(Right::ManageDatabases)
+    .example("", NEW_REPOSITORY),
+    Route::new(&RDF4J, GraphDb, ("GET, HEAD", ""), Reads, |exchange, _| Box::pin(graphdb::describe(exchange))).public(),
+    Route::new(&RDF4J, GraphDb, ("PUT", ""), WritesPlainly, |exchange, body| Box::pin(graphdb::put(exchange, body)))
+        .needs(Right::ManageDatabases)
+        .example("-new", NEW_REPOSITORY),
+    Route::new(&RDF4J, GraphDb, ("DELETE", ""), WritesPlainly, |exchange, body| {
+        Box::pin(graphdb::drop_database(exchange, body))
+    })
+    .needs(Right::ManageDatabases),
+    Route::new(&RDF4J, GraphDb, ("", "*"), Reports, |_, _| Box::pin(async { Err(graphdb::unknown()) }))
+        .public()
+        .example("/unknown", NO_BODY),
+    // Monitoring, signing in, and the files of the web page.
+    Route::new(&METRICS, Root, ("GET, HEAD", "/metrics"), Reports, metrics)
+        .about(Cluster)
+        .needs(Right::Monitor)
+        .uncounted(),
     Route::open(
         &HEALTH,
         "/health",

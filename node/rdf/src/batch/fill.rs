@@ -236,6 +236,7 @@ impl<'a> Filler<'a> {
         }
         let mut term = plain::term(word).filter(|term| !star::has_prefix(term))?;
         self.source.rename(&mut term).ok()?;
+        self.source.literals.apply(&mut term);
         Some(Meaning::New(term))
     }
 

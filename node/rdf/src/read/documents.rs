@@ -7,7 +7,12 @@ use super::compression::{self, MAGIC_BYTES, peek, peek_until_error};
 use super::content::{self, Content, HEAD_BYTES};
 use super::labels::Labels;
 use super::lines::Lines;
-use super::{Allowance, Format, Options, Parser, Progress, ReadError, Source, encoding, failure, jsonld, turtle, xml};
+use super::rdfjson::RdfJson;
+use super::records::{Layout, Records};
+use super::thrift::Thrift;
+use super::{
+    Allowance, Format, Options, Parser, PeerFormat, Progress, ReadError, Source, encoding, failure, jsonld, turtle, xml,
+};
 use crate::format::Compression;
 use oxiri::Iri;
 use oxrdfio::RdfFormat;
@@ -234,10 +239,17 @@ impl Documents {
         if let Some(format) = self.options.format {
             return self.document(&place, text, format, Evidence::Name);
         }
+        match self.options.peer_format.or_else(|| PeerFormat::from_name(&extension(&self.file))) {
+            Some(PeerFormat::Thrift) => {
+                return Ok(self.records("RDF Thrift", Box::new(Thrift::new(self.progress.clone())), text));
+            }
+            Some(PeerFormat::RdfJson) => return self.rdf_json(text).map_err(|error| self.failed(&place, &error)),
+            None => {}
+        }
         let (first, text) = peek(text, binary::HEAD_BYTES).map_err(|error| self.failed(&place, &error))?;
         let text = Box::new(text);
         if binary::is_binary(&first) {
-            return Ok(self.binary_document(text));
+            return Ok(self.records("binary RDF", Box::new(Binary::new(self.progress.clone())), text));
         }
         let named = self.options.expected.or_else(|| Format::of_input(Path::new(&self.file)));
         let (head, text) = self.head(text).map_err(|error| self.failed(&place, &error))?;
@@ -249,15 +261,23 @@ impl Documents {
         self.document(&place, text, format, Evidence::of(format, named))
     }
 
-    /// The document of a file in RDF4J's binary RDF, which has neither an encoding nor a base.
-    fn binary_document(&self, bytes: Box<dyn Read + Send>) -> Document {
-        let Documents { options, allowance, progress, .. } = self;
-        let bytes = BufReader::new(allowance.until_cancelled(allowance.limit(bytes)));
-        let budget = Budget::new(allowance.clone(), options);
-        let graph = options.graph.clone().filter(|_| !options.keeps_default_graph);
-        let source = Source { graph, ..self.source(self.file.clone()) };
-        let parser = Box::new(Binary::new(bytes, budget, progress.clone()));
-        Document { source: Arc::new(source), parser, directory: None }
+    /// The document of a file in a binary format, which has no encoding.
+    fn records(&self, name: &'static str, layout: Box<dyn Layout>, bytes: Box<dyn Read + Send>) -> Document {
+        let bytes = BufReader::new(self.allowance.until_cancelled(self.allowance.limit(bytes)));
+        let budget = Budget::new(self.allowance.clone(), &self.options);
+        self.without_base(Box::new(Records::new(name, layout, Box::new(bytes), budget)))
+    }
+
+    fn rdf_json(&self, text: Box<dyn Read + Send>) -> io::Result<Document> {
+        let text = BufReader::new(self.allowance.until_cancelled(self.allowance.limit(text)));
+        let text = encoding::decoded(text, self.options.encoding, false)?;
+        Ok(self.without_base(Box::new(RdfJson::new(text, Budget::new(self.allowance.clone(), &self.options)))))
+    }
+
+    /// The document of a whole file, in a format that has graphs, and no relative IRIs.
+    fn without_base(&self, parser: Box<dyn Parser>) -> Document {
+        let graph = self.options.graph.clone().filter(|_| !self.options.keeps_default_graph);
+        Document { source: Arc::new(Source { graph, ..self.source(self.file.clone()) }), parser, directory: None }
     }
 
     /// The source of the document that was taken last, as far as it does not depend on the format.
@@ -268,7 +288,7 @@ impl Documents {
             graph: None,
             lacks_base: false,
             encoding_example: if self.is_body() {
-                "with the option encoding=windows-1252"
+                "with the option encoding=windows-1252, or with charset=windows-1252 in Content-Type"
             } else {
                 "--encoding windows-1252"
             },
@@ -276,6 +296,7 @@ impl Documents {
             labels: self.labels.clone(),
             member: self.taken,
             sizes: sizes.clone(),
+            literals: self.options.literals,
             odd_terms: *odd_terms,
             repairs: repairs.clone(),
             is_rdf_star: false,

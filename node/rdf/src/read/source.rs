@@ -3,6 +3,7 @@
 use super::labels::Labels;
 use super::{Fate, Invalid, OddTerms, Quad, ReadError, Repairs, check_size, failure};
 use crate::star;
+use crate::tdb2::Literals;
 use beam_wire::Term;
 use beam_wire::env::Sizes;
 use beam_wire::settings::DEFAULT_GRAPH;
@@ -23,6 +24,7 @@ pub(crate) struct Source {
     /// Its number in its archive, which keeps its blank nodes apart from those of other members.
     pub(super) member: u64,
     pub sizes: Sizes,
+    pub literals: Literals,
     pub(super) odd_terms: OddTerms,
     pub(super) repairs: Repairs,
     /// The unnamed reifiers of its parser stand for quoted triples.
@@ -34,6 +36,7 @@ impl Source {
     /// A fact of the text as the database gets it, and the facts that link its quoted triples to their reifiers.
     pub(super) fn place(&self, Quad { mut fact, graph }: Quad) -> Result<(Quad, Vec<Quad>), ReadError> {
         fact.iter_mut().try_for_each(|term| self.rename(term))?;
+        self.literals.apply(&mut fact[2]);
         let mut quad = Quad { fact, graph: self.place_graph(graph)? };
         if !star::has_prefix(&quad.fact[0]) && !star::has_prefix(&quad.fact[2]) {
             return Ok((quad, Vec::new()));

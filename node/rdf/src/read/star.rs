@@ -15,8 +15,6 @@ pub(super) const MAY_BE_STAR: &str = "each `<< … >>` of the same triple has go
     If the data is RDF-star, as from Fuseki 4, RDF4J or GraphDB, revert the load, and repeat it with the option rdf-star";
 
 /// Turns the unnamed reifiers that the parser of Turtle makes for `<< … >>` and `{| … |}` into those of quoted triples.
-///
-/// That parser returns the fact with `rdf:reifies` before any other fact of the reifier.
 #[derive(Default)]
 pub(super) struct Quotations {
     /// The triples by the labels of their reifiers.
@@ -24,15 +22,13 @@ pub(super) struct Quotations {
 }
 
 impl Quotations {
-    /// No fact of the next part has an unnamed node of an earlier one.
-    pub fn end_part(&mut self) {
-        self.triples.clear();
+    /// Those of one part. No other part has its unnamed nodes.
+    pub fn of<'q>(quads: impl Iterator<Item = &'q Quad>) -> Quotations {
+        let links = quads.filter_map(|quad| unnamed_link(&quad.fact));
+        Quotations { triples: links.map(|(label, triple)| (label.to_owned(), triple.clone())).collect() }
     }
 
-    pub fn convert(&mut self, fact: &mut [Term; 3]) -> Result<(), String> {
-        if let Some((label, triple)) = unnamed_link(fact) {
-            self.triples.insert(label.to_owned(), triple.clone());
-        }
+    pub fn convert(&self, fact: &mut [Term; 3]) -> Result<(), String> {
         fact.iter_mut().try_for_each(|term| self.replace(term))
     }
 

@@ -7,6 +7,7 @@ mod generated;
 mod invalid;
 mod jsonld;
 mod limits;
+mod peers;
 mod repairs;
 mod star;
 mod xml;
@@ -324,7 +325,7 @@ fn the_prefixes_of_a_file_are_found_within_bounds() {
     );
     assert_eq!(prefixes(xml, Format::RdfXml), [": http://a/d#", "in: http://a/in#", rdf]);
     let json = r#"[{"@context": {"a": "http://a/", "b": "a:b/", "go": {"@id": "http://a/GO_", "@prefix": true}, "p": "a:p"}, "p": 1}]"#;
-    assert_eq!(prefixes(json.into(), Format::JsonLd), ["a: http://a/", "go: http://a/GO_"]);
+    assert_eq!(prefixes(json.into(), Format::JsonLd), ["a: http://a/", "b: http://a/b/", "go: http://a/GO_"]);
     let many = (0..1000).map(|n| format!("PREFIX p{n}: <urn:{n}:>\n")).collect();
     assert_eq!(prefixes(many, Format::Turtle).len(), 256);
 }

@@ -4,7 +4,7 @@
 //! tag that the grammar of SPARQL does not allow gets the nearest spelling that it allows.
 
 use super::{Result, RowBuilder, invalid};
-use crate::repair::{self, is_forbidden_in_iri, language_tag, percent_encoded};
+use crate::repair::{self, is_forbidden_in_iri, percent_encoded};
 use oxrdf::vocab::rdf;
 use oxrdf::{BaseDirection, BlankNode, Literal, NamedNode, NamedNodeRef, Term, Triple};
 use std::borrow::Cow;
@@ -79,4 +79,14 @@ impl RowBuilder<'_> {
 /// The position in a triple term that both formats give this name.
 pub fn position_in_triple(name: &[u8]) -> Option<usize> {
     ["subject", "predicate", "object"].iter().position(|own| own.as_bytes() == name)
+}
+
+/// Joins the runs of letters and digits by hyphens, so that `en_US` becomes `en-us`. None if there are none.
+fn language_tag(text: &str) -> Option<String> {
+    let mut parts = text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|part| !part.is_empty());
+    let first = parts.next()?;
+    let mut tag = if first.bytes().all(|c| c.is_ascii_alphabetic()) { first.into() } else { format!("und-{first}") };
+    tag.extend(parts.flat_map(|part| ["-", part]));
+    tag.make_ascii_lowercase();
+    Some(tag)
 }

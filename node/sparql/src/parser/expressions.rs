@@ -147,6 +147,7 @@ impl<'t> Parser<'t> {
             Kind::Sign if self.is("(") => self.parenthesized(),
             Kind::Sign if self.is("<<(") => self.triple_expression(),
             Kind::Variable => self.used_variable(),
+            Kind::Iri if self.begins_stored_blank() => Ok(Expression::Variable(self.variable()?)),
             Kind::Iri | Kind::Name => {
                 let first = self.next;
                 let iri = self.iri("a value")?;

@@ -17,6 +17,7 @@ mod triples;
 mod updates;
 
 use crate::algebra::{Element, Query, TriplePattern, Update};
+use crate::dialect::{Dialect, Peer, RDF4J_PREFIXES};
 use crate::error::{Error, Fault, Read, short};
 use crate::place;
 use crate::tokens::{Kind, Lexer, Token, broken_iri};
@@ -82,14 +83,16 @@ pub fn parse_update(text: &str, options: &Options<'_>) -> Result<Update, Error> 
 }
 
 fn parse<'t, T>(text: &'t str, options: Options<'t>, rule: fn(&mut Parser<'t>) -> Read<T>) -> Result<T, Error> {
+    let (dialect, text) = Dialect::of(text);
     // Editors don't count a byte order mark as a column.
     let text = text.strip_prefix('\u{FEFF}').unwrap_or(text);
-    Parser::new(text, options).and_then(|mut parser| rule(&mut parser)).map_err(|fault| fault.in_text(text))
+    Parser::new(text, dialect, options).and_then(|mut parser| rule(&mut parser)).map_err(|fault| fault.in_text(text))
 }
 
 /// A text that is being read.
 struct Parser<'t> {
     text: &'t str,
+    dialect: Dialect,
     options: Options<'t>,
     lexer: Lexer<'t>,
     /// The next token.
@@ -120,7 +123,7 @@ struct Parser<'t> {
 }
 
 impl<'t> Parser<'t> {
-    fn new(text: &'t str, options: Options<'t>) -> Read<Self> {
+    fn new(text: &'t str, dialect: Dialect, options: Options<'t>) -> Read<Self> {
         // A single token may be as long as the text.
         options.budget.work(text.len() + options.base.map_or(0, str::len) * BYTE_STEPS)?;
         let base = match options.base {
@@ -129,9 +132,11 @@ impl<'t> Parser<'t> {
             }
             None => None,
         };
+        let predeclared = RDF4J_PREFIXES.iter().filter(|_| dialect.has_prefixes).chain(options.prefixes);
         let mut lexer = Lexer::new(text);
         Ok(Parser {
             text,
+            dialect,
             options,
             next: lexer.token(0)?,
             lexer,
@@ -139,10 +144,10 @@ impl<'t> Parser<'t> {
             depth: 0,
             expanded: 0,
             base: base.map(Arc::new),
-            prefixes: options.prefixes.iter().map(|(name, iri)| (*name, (*iri).to_owned())).collect(),
+            prefixes: predeclared.map(|(name, iri)| (*name, (*iri).to_owned())).collect(),
             made: 0,
             is_in_service: false,
-            is_star: false,
+            is_star: dialect.is_star,
             scope: scope::Scope::default(),
             labels: terms::Labels::default(),
             clause: aggregates::Clause::default(),
@@ -177,6 +182,10 @@ impl<'t> Parser<'t> {
         self.expanded += bytes;
         let max = EXPANDED_BYTES.saturating_add(self.text.len().saturating_mul(EXPANSION_FACTOR));
         if self.expanded > max { Err(Error::Expansion(max).into()) } else { Ok(()) }
+    }
+
+    fn is_for(&self, peer: Peer) -> bool {
+        self.dialect.peer == Some(peer)
     }
 
     fn is(&self, sign: &str) -> bool {

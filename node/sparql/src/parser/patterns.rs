@@ -7,7 +7,7 @@ use crate::error::{Fault, Read};
 use crate::place;
 use crate::tokens::{Kind, Token};
 use crate::words::{self, MODIFIERS, PATTERNS};
-use oxrdf::{Term, Variable};
+use oxrdf::{BlankNode, Term, Variable};
 use std::collections::HashSet;
 use std::mem::take;
 
@@ -218,6 +218,9 @@ impl<'t> Parser<'t> {
         match self.next.kind {
             Kind::Word if self.is_word("UNDEF") => self.advance().map(|_| None),
             Kind::Sign if self.is(",") => Err(self.wrong("values are separated by spaces: remove the comma")),
+            Kind::Iri if self.begins_stored_blank() => {
+                Ok(Some(BlankNode::new_unchecked(self.variable()?.into_string()).into()))
+            }
             Kind::Iri | Kind::Name => Ok(Some(self.iri("a value")?.into())),
             _ if self.begins_literal() => Ok(Some(self.literal("a value")?.into())),
             _ => Ok(Some(self.term("a value")?.ground().expect("the template of VALUES allows only such terms"))),

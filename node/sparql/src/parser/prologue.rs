@@ -1,6 +1,7 @@
 //! PREFIX, BASE and VERSION, and the IRIs that they complete.
 
 use super::{Parser, STAR_VERSION};
+use crate::dialect::Peer;
 use crate::error::{Fault, Read, short};
 use crate::tokens::{self, Kind, Token};
 use crate::words;
@@ -11,6 +12,10 @@ use std::sync::Arc;
 
 /// A misspelled prefix is compared with so many declared ones at most.
 const COMPARED_MAX: usize = 1000;
+
+/// RDF4J's names for the default graph, and Beam's.
+const NIL: [&str; 2] = ["http://rdf4j.org/schema/rdf4j#nil", "http://www.openrdf.org/schema/sesame#nil"];
+const DEFAULT_GRAPH: &str = "urn:x-arq:DefaultGraph";
 
 impl<'t> Parser<'t> {
     /// Reads declarations, as many as there are.
@@ -76,6 +81,13 @@ impl<'t> Parser<'t> {
             _ => return Err(self.unexpected(role)),
         };
         Ok(NamedNode::new_unchecked(iri.into_inner()))
+    }
+
+    /// As [`Parser::iri`], for the name of a graph.
+    pub(super) fn graph_iri(&mut self, role: &str) -> Read<NamedNode> {
+        let iri = self.iri(role)?;
+        let is_nil = self.is_for(Peer::Rdf4j) && NIL.contains(&iri.as_str());
+        Ok(if is_nil { NamedNode::new_unchecked(DEFAULT_GRAPH) } else { iri })
     }
 
     fn whole_iri(&mut self) -> Read<Iri<String>> {

@@ -3,8 +3,10 @@
 use super::Parser;
 use super::select::Selection;
 use super::triples::Template;
-use crate::algebra::{Dataset, Form, Pattern, Query, TriplePattern};
+use crate::algebra::{Dataset, Form, Pattern, Quads, Query};
+use crate::dialect::Peer;
 use crate::error::{Fault, Read};
+use crate::language;
 use crate::tokens::Kind;
 use crate::words::{self, MODIFIERS, PATTERNS, PROLOGUE, QUERIES, UPDATES};
 
@@ -15,7 +17,7 @@ impl Parser<'_> {
     /// Reads a whole query.
     pub(super) fn query(&mut self) -> Read<Query> {
         self.prologue()?;
-        let (form, dataset, pattern) = match self.word_of(&QUERIES) {
+        let (form, dataset, mut pattern) = match self.word_of(&QUERIES) {
             Some("SELECT") => {
                 let (pattern, dataset) = self.select(true)?;
                 (Form::Select, dataset, pattern)
@@ -28,6 +30,7 @@ impl Parser<'_> {
         if self.next.kind != Kind::End {
             return Err(self.no_end_of_query());
         }
+        language::rewrite(&mut pattern, self.dialect);
         Ok(Query { form, dataset, pattern, base: self.base.take() })
     }
 
@@ -40,19 +43,30 @@ impl Parser<'_> {
 
     fn construct(&mut self) -> Read<Parts> {
         self.advance()?;
-        let template = if self.is("{") { Some(self.triples_in_braces(Template::CONSTRUCT)?) } else { None };
+        let template = if self.is("{") { Some(self.construct_template(Template::CONSTRUCT)?) } else { None };
         self.scope.clear();
         let dataset = self.dataset("FROM")?;
         let (template, pattern) = match template {
             Some(template) => (template, self.where_clause("CONSTRUCT")?),
             None if self.take_word("WHERE")? => {
-                let template = self.triples_in_braces(Template::CONSTRUCT_WHERE)?;
-                self.expand(template.iter().map(TriplePattern::bytes).sum())?;
-                (template.clone(), Pattern::Triples(template))
+                let template = self.construct_template(Template::CONSTRUCT_WHERE)?;
+                let pattern = self.pattern_of(&template)?;
+                (template, pattern)
             }
             None => return Err(self.unexpected("the template of CONSTRUCT, `{ … }`,")),
         };
-        Ok((Form::Construct(template), dataset, self.modified(pattern, Selection::None)?))
+        let form = match template.iter().any(|quads| quads.graph.is_some()) {
+            true => Form::ConstructQuads(template),
+            false => Form::Construct(template.into_iter().flat_map(|quads| quads.triples).collect()),
+        };
+        Ok((form, dataset, self.modified(pattern, Selection::None)?))
+    }
+
+    fn construct_template(&mut self, template: Template) -> Read<Vec<Quads>> {
+        if self.is_for(Peer::Fuseki) {
+            return self.quads(template);
+        }
+        Ok(vec![Quads { graph: None, triples: self.triples_in_braces(template)? }])
     }
 
     fn describe(&mut self) -> Read<Parts> {
@@ -65,6 +79,7 @@ impl Parser<'_> {
             while items.len() + resources.len() == 0 || self.next.kind == Kind::Variable || self.begins_iri() {
                 match self.next.kind {
                     Kind::Variable => items.push(self.selected_variable()?),
+                    Kind::Iri if self.begins_stored_blank() => items.push(self.selected_variable()?),
                     _ => resources.push(self.iri("an IRI or variable to describe")?),
                 }
             }
@@ -73,7 +88,7 @@ impl Parser<'_> {
         let dataset = self.dataset("FROM")?;
         let has_pattern = self.is_word("WHERE") || self.is("{");
         let pattern = if has_pattern { self.where_clause("DESCRIBE")? } else { Pattern::default() };
-        Ok((Form::Describe(resources), dataset, self.modified(pattern, selection)?))
+        Ok((Form::Describe(resources, self.dialect.peer), dataset, self.modified(pattern, selection)?))
     }
 
     /// Reads any number of graphs, each after FROM or USING.
@@ -85,7 +100,7 @@ impl Parser<'_> {
         let mut named = Vec::new();
         while self.take_word(keyword)? {
             let list = if self.take_word("NAMED")? { &mut named } else { &mut default };
-            list.push(self.iri("the IRI of a graph")?);
+            list.push(self.graph_iri("the IRI of a graph")?);
         }
         Ok(Some(Dataset { default, named: Some(named) }))
     }

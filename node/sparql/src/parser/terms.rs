@@ -3,6 +3,7 @@
 use super::Parser;
 use super::triples::Template;
 use crate::algebra::{Name, TermPattern, TriplePattern};
+use crate::dialect::Peer;
 use crate::error::{Fault, Read, short};
 use crate::tokens::{self, Kind};
 use oxrdf::vocab::{rdf, xsd};
@@ -23,6 +24,7 @@ impl<'t> Parser<'t> {
     pub(super) fn term(&mut self, role: &str) -> Read<TermPattern> {
         Ok(match self.next.kind {
             Kind::Variable => TermPattern::Variable(self.bound_variable()?),
+            Kind::Iri if self.begins_stored_blank() => self.stored_blank()?,
             Kind::Iri | Kind::Name => TermPattern::Iri(self.iri(role)?),
             Kind::Blank => self.labelled_blank()?,
             Kind::Sign if self.is("[") => {
@@ -69,11 +71,11 @@ impl<'t> Parser<'t> {
         }
     }
 
-    /// Reads a variable or an IRI.
+    /// Reads the variable or the IRI of a graph.
     pub(super) fn name(&mut self, role: &str) -> Read<Name> {
         match self.next.kind {
             Kind::Variable => Ok(Name::Variable(self.bound_variable()?)),
-            _ => Ok(Name::Iri(self.iri(role)?)),
+            _ => Ok(Name::Iri(self.graph_iri(role)?)),
         }
     }
 
@@ -95,6 +97,24 @@ impl<'t> Parser<'t> {
     /// Reads the next token, which is a variable.
     pub(super) fn variable(&mut self) -> Read<Variable> {
         Ok(Variable::new_unchecked(&self.advance()?.text[1..]))
+    }
+
+    /// Whether `<_:label>` comes next, with which Jena names a stored blank node.
+    pub(super) fn begins_stored_blank(&self) -> bool {
+        let has_label = self.next.text.starts_with("<_:") && self.next.text != "<_:>";
+        self.is_for(Peer::Fuseki) && self.next.kind == Kind::Iri && has_label && !self.is_in_service
+    }
+
+    /// Reads that as a blank node in data, and elsewhere as a variable that the caller must bind. See
+    /// [`stored_label`](crate::algebra::stored_label).
+    fn stored_blank(&mut self) -> Read<TermPattern> {
+        let variable = self.variable()?;
+        Ok(match self.template {
+            Some(Template { variables: false, .. }) => {
+                TermPattern::Blank(BlankNode::new_unchecked(variable.into_string()))
+            }
+            _ => TermPattern::Variable(variable),
+        })
     }
 
     fn labelled_blank(&mut self) -> Read<TermPattern> {

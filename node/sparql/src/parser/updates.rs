@@ -5,7 +5,9 @@ use super::triples::Template;
 use crate::algebra::{
     Dataset, Element, Graphs, Modify, Name, Operation, Pattern, Quads, Transfer, TriplePattern, Update,
 };
+use crate::dialect::Peer;
 use crate::error::{Fault, Read};
+use crate::language;
 use crate::tokens::Kind;
 use crate::words::{self, UPDATES};
 use oxrdf::NamedNode;
@@ -25,7 +27,14 @@ impl Parser<'_> {
             self.labels.owner = self.end;
             self.labels.in_patterns = HashMap::new();
             self.scope.clear();
-            operations.push(self.operation(keyword)?);
+            let silent = self.is_word("SILENT");
+            let operation = self.operation(keyword)?;
+            if let Operation::Transfer { from: Some(graph), .. } = &operation
+                && self.is_for(Peer::Fuseki)
+            {
+                operations.push(Operation::Require { graph: graph.clone(), skips: silent.then_some(1) });
+            }
+            operations.push(operation);
             if !self.take(";")? && self.next.kind != Kind::End {
                 return Err(self.no_semicolon());
             }
@@ -49,7 +58,7 @@ impl Parser<'_> {
             "DELETE" if self.take_word("WHERE")? => return self.delete_where(),
             "INSERT" | "DELETE" => return self.modify(keyword, None),
             "WITH" => {
-                let graph = self.iri("the IRI of a graph")?;
+                let graph = self.graph_iri("the IRI of a graph")?;
                 let Some(keyword) = self.word_of(&["INSERT", "DELETE"]) else {
                     return Err(self.unexpected("INSERT or DELETE after WITH"));
                 };
@@ -65,7 +74,9 @@ impl Parser<'_> {
                 let into = if self.take_word("INTO")? { Some(self.graph("GRAPH <…>")?) } else { None };
                 Ok(Operation::Load { silent, source, into })
             }
-            "CREATE" => Ok(Operation::Create { silent, graph: self.graph("GRAPH <…>")? }),
+            "CREATE" => {
+                Ok(Operation::Create { silent: silent || self.is_for(Peer::Fuseki), graph: self.graph("GRAPH <…>")? })
+            }
             "CLEAR" | "DROP" => self.graphs().map(Operation::Clear),
             "ADD" => self.transfer(keyword, Transfer::Add),
             "COPY" => self.transfer(keyword, Transfer::Copy),
@@ -78,7 +89,7 @@ impl Parser<'_> {
         if !self.take_word("GRAPH")? {
             return Err(self.unexpected(expected));
         }
-        self.iri("the IRI of a graph")
+        self.graph_iri("the IRI of a graph")
     }
 
     fn graphs(&mut self) -> Read<Graphs> {
@@ -106,14 +117,13 @@ impl Parser<'_> {
             return Ok(None);
         }
         self.take_word("GRAPH")?;
-        self.iri("the IRI of a graph, or DEFAULT").map(Some)
+        self.graph_iri("the IRI of a graph, or DEFAULT").map(Some)
     }
 
-    /// Reads the template of DELETE WHERE, which is also its pattern.
-    fn delete_where(&mut self) -> Read<Operation> {
-        let mut delete = self.quads(Template::DELETE_WHERE)?;
+    /// The pattern that a template stands for after DELETE WHERE or CONSTRUCT WHERE.
+    pub(super) fn pattern_of(&mut self, template: &[Quads]) -> Read<Pattern> {
         let mut elements = Vec::new();
-        for Quads { graph, triples } in delete.iter().filter(|quads| !quads.triples.is_empty()) {
+        for Quads { graph, triples } in template.iter().filter(|quads| !quads.triples.is_empty()) {
             self.expand(triples.iter().map(TriplePattern::bytes).sum())?;
             let triples = Pattern::Triples(triples.clone());
             elements.push(Element::Join(match graph {
@@ -121,9 +131,14 @@ impl Parser<'_> {
                 None => triples,
             }));
         }
+        Ok(Pattern::sequence(elements))
+    }
+
+    fn delete_where(&mut self) -> Read<Operation> {
+        let mut delete = self.quads(Template::DELETE_WHERE)?;
+        let pattern = self.pattern_of(&delete)?;
         // The other annotations of a quoted triple still need its link.
         delete.iter_mut().for_each(|quads| quads.triples.retain(|triple| triple.quoted().is_none()));
-        let pattern = Pattern::sequence(elements);
         Ok(Operation::Modify(Box::new(Modify { delete, insert: Vec::new(), using: None, pattern, base: None })))
     }
 
@@ -143,7 +158,8 @@ impl Parser<'_> {
             let advice = format!("facts without a condition need {keyword} DATA {{ … }}");
             return Err(self.wrong(format!("WHERE {{ … }} is missing after {keyword} {{ … }}: {advice}")));
         }
-        let pattern = self.group("WHERE")?;
+        let mut pattern = self.group("WHERE")?;
+        language::rewrite(&mut pattern, self.dialect);
         if let Some(with) = with {
             for quads in delete.iter_mut().chain(&mut insert).filter(|quads| quads.graph.is_none()) {
                 self.expand(with.as_str().len())?;

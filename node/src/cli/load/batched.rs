@@ -344,6 +344,11 @@ impl<'a> Load<'a> {
         done
     }
 
+    /// See [`Journal::hand_over_files`].
+    pub fn hand_over_files(&mut self) -> usize {
+        self.journal.hand_over_files()
+    }
+
     pub fn interrupted(&mut self) -> anyhow::Error {
         self.journal.save();
         let (so_far, go_on) = (self.journal.so_far(), self.journal.how_to_go_on());

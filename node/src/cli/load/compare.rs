@@ -15,6 +15,7 @@ use beam_rdf::isomorphism::{BlankFacts, Matching, first_label, has_blank_node, m
 use beam_rdf::read::patch::{BEGIN, COMMIT, Changes};
 use beam_rdf::read::{Quad, check_well_formed};
 use beam_rdf::star;
+use beam_rdf::tdb2::Literals;
 use beam_rdf::write::patch::PatchWriter;
 use beam_wire::own::own_statement;
 use serde_json::json;
@@ -59,15 +60,19 @@ struct Facts {
     /// Those with blank nodes: of the files, and of the database.
     blank: [(BlankFacts, Changes); 2],
     in_database: u64,
+    /// The form in which both sides are compared.
+    literals: Literals,
 }
 
 impl Facts {
-    fn new() -> Facts {
+    fn new(literals: Literals) -> Facts {
         let blank = [(); 2].map(|()| (BlankFacts::default(), Changes::new(MEMORY_BYTES)));
-        Facts { exact: Changes::new(MEMORY_BYTES), blank, in_database: 0 }
+        Facts { exact: Changes::new(MEMORY_BYTES), blank, in_database: 0, literals }
     }
 
-    fn add(&mut self, change: &FactChange) -> Result<()> {
+    fn add(&mut self, mut change: FactChange) -> Result<()> {
+        self.literals.apply(&mut change.fact[2]);
+        let change = &change;
         let FactChange { inserted, fact, graph } = change;
         self.in_database += u64::from(!inserted);
         // The link of a quoted triple follows from its reifier, and may have stayed after its last annotation.
@@ -109,7 +114,7 @@ pub async fn run(args: &Args, client: &Client, mut reading: Reading, files: &Fil
     name_others(&files.others);
     reading.options.contexts.stored = Arc::new(client.contexts_for_load().await);
     let (bar, options) = (progress_bar(None, "comparing"), &reading.options);
-    let mut facts = Facts::new();
+    let mut facts = Facts::new(options.literals);
     let InFiles { has_shapes, has_skipped } = add_files(client, &reading, files, &mut facts)?;
     let version = add_database(&client.within(READING), options.graph.as_ref(), has_shapes, &mut facts).await?;
     let in_database = facts.in_database;
@@ -154,7 +159,7 @@ fn add_files(client: &Client, reading: &Reading, files: &Files, facts: &mut Fact
             match quad {
                 Ok(Quad { fact, graph }) => {
                     has_shapes |= matches!(&graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH);
-                    facts.add(&FactChange { inserted: true, fact, graph })?;
+                    facts.add(FactChange { inserted: true, fact, graph })?;
                 }
                 Err(error) if error.skipped.is_none() => return Err(error.into()),
                 Err(error) => match &reading.skipped {
@@ -194,7 +199,7 @@ async fn add_rows(mut rows: Answer, graph: Option<&Term>, facts: &mut Facts) -> 
             bail!("the database has returned an incomplete fact");
         };
         let graph = terms.next().or_else(|| graph.cloned());
-        facts.add(&FactChange { inserted: false, fact: [subject, predicate, object], graph })?;
+        facts.add(FactChange { inserted: false, fact: [subject, predicate, object], graph })?;
     }
     Ok(())
 }

@@ -129,6 +129,12 @@ impl Journal {
         self.record = Record { files, files_hash, version, ask, load, ..Record::default() };
     }
 
+    /// Forgets the files that are loaded, because the next command will leave them out. Returns their number.
+    pub fn hand_over_files(&mut self) -> usize {
+        (self.record.files_hash, self.files_hash) = Default::default();
+        std::mem::take(&mut self.record.files)
+    }
+
     pub fn save(&mut self) {
         if let Some(file) = self.file.as_ref().filter(|_| self.record.version.is_some()) {
             let written = file.write(&self.record);

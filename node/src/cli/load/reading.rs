@@ -2,6 +2,7 @@
 
 use super::download::url_of;
 use crate::cli::iri::{GraphUse, IriOption, iri_of};
+use crate::cli::literals::LiteralsArg;
 use crate::cli::odd_terms::OddTermsArg;
 use crate::cli::plural::count;
 use crate::load::list::{List, REPAIRED, SKIPPED};
@@ -41,6 +42,8 @@ pub struct ReadArgs {
     skipped: Option<PathBuf>,
     #[command(flatten)]
     odd_terms: OddTermsArg,
+    #[command(flatten)]
+    literals: LiteralsArg,
     /// Keep the labels of blank nodes, so that patches and exports name the same nodes
     #[arg(long, value_enum, value_name = "LABELS")]
     blank_nodes: Option<BlankNodes>,
@@ -94,6 +97,7 @@ impl ReadArgs {
         let mut options = Options {
             format: format.transpose()?,
             encoding: encoding.transpose()?,
+            literals: self.literals.get(),
             odd_terms: self.odd_terms.get(),
             repairs: Repairs::new(move |repair| list.add(repair)),
             is_rdf_star: self.rdf_star || star.is_some(),

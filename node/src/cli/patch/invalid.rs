@@ -12,7 +12,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub fn checks(skipped: Option<List>, odd_terms: OddTerms, repaired: List) -> Checks {
     let repair = reporter(repaired, "repair is");
     let skip = skipped.map(|list| reporter(list, "row is skipped, and"));
-    Checks { graph: Some(check_graph), skip, odd_terms, repairs: Repairs::new(move |error| repair(error)) }
+    Checks {
+        graph: Some(check_graph),
+        skip,
+        odd_terms,
+        repairs: Repairs::new(move |error| repair(error)),
+        ..Checks::default()
+    }
 }
 
 fn check_graph(iri: &str) -> Result<(), String> {

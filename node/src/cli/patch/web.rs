@@ -12,10 +12,10 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_client::DEFAULT_GRAPH;
 use beam_rdf::read::patch::{Links, MEDIA_TYPE, PatchReader};
 use beam_wire::env::Env;
-use reqwest::header::{ACCEPT, ACCEPT_ENCODING, HeaderMap, LINK};
+use reqwest::header::{ACCEPT, ACCEPT_ENCODING, CONTENT_TYPE, HeaderMap, LINK};
 use reqwest::{Client, Response, StatusCode};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::{Read, Seek, Write};
 use std::path::Path;
@@ -38,6 +38,9 @@ const LOG_PATHS: [&str; 2] = ["", "patch/"];
 /// A patch log may skip versions. So many after a missing one are tried. A follower does that at every so many polls.
 const GAP_MAX: u64 = 8;
 const POLLS_FOR_GAP: u64 = 40;
+
+/// The description of all logs of a server.
+const LOG_LIST_BYTES_MAX: u64 = 4 << 20;
 
 /// A server with patches.
 pub struct Server {
@@ -92,6 +95,29 @@ impl Server {
     pub async fn file(&self, env: &Env) -> Result<PatchReader> {
         let body = self.get(env, &self.url).await?.successful(&self.url)?;
         Ok(PatchReader::new(body, public(&self.url).as_str())?)
+    }
+
+    /// Whether RDF Delta says that the log of its URL exists, and has no patch. Any other server says nothing.
+    async fn is_empty_log(&self, env: &Env) -> bool {
+        let Some((base, name)) = self.url.path().trim_end_matches('/').rsplit_once('/') else { return false };
+        let mut url = self.url.clone();
+        url.set_path(&format!("{base}/$/rpc"));
+        url.set_query(None);
+
+        let asking = async {
+            let call = json!({ "operation": "list_log_info", "arg": {} }).to_string();
+            let request = self.http.post(url.clone()).header(CONTENT_TYPE, "application/json").body(call);
+            let request = self.token.iter().fold(request, reqwest::RequestBuilder::bearer_auth);
+            let body = Download::of(env, receive(env, &url, request.send()).await?).await?.successful(&url)?;
+            anyhow::Ok(serde_json::from_reader::<_, Value>(body.take(LOG_LIST_BYTES_MAX))?)
+        };
+        let logs = asking
+            .await
+            .inspect_err(|error| tracing::debug!("the server lists no patch logs: {error:#}"))
+            .unwrap_or_default();
+        logs["array"]
+            .as_array()
+            .is_some_and(|logs| logs.iter().any(|log| log["name"] == name && log["max_version"] == 0))
     }
 
     async fn get(&self, env: &Env, url: &Url) -> Result<Download> {
@@ -296,6 +322,7 @@ impl Log {
             let found = match self.next_after(env, &at).await {
                 Ok(Some(found)) => found,
                 Ok(None) if at.version > 0 => return Ok(Batch { next: Next::Nothing, ..batch }),
+                Ok(None) if self.server.is_empty_log(env).await => return Ok(Batch { next: Next::Nothing, ..batch }),
                 Ok(None) => {
                     let why = anyhow!(
                         "{} has no patch 1. Name a patch log such as http://host:1066/NAME, with ?after=VERSION if its first \

@@ -99,6 +99,7 @@ impl Gateway {
     pub fn url_to_read(&self, path: &str, visible: Visible, parameters: &[(&str, &str)]) -> Url {
         let mut url = self.url(path, parameters);
         url.query_pairs_mut().append_pair("timeout", &self.limit.as_secs_f64().to_string());
+        url.query_pairs_mut().append_pair("dialect", "beam");
         for (name, is_on) in [("union-default-graph", visible.union_default_graph), ("infer", visible.infer)] {
             url.query_pairs_mut().extend_pairs(is_on.map(|is_on| (name, is_on.to_string())));
         }

@@ -128,7 +128,7 @@ impl State {
     }
 
     /// Notes that files are loaded completely.
-    pub fn add(&mut self, sources: Vec<Source>) -> Result<()> {
+    pub fn add(&mut self, sources: impl Iterator<Item = Source>) -> Result<()> {
         self.loaded.extend(sources);
         self.save()
     }

@@ -71,6 +71,7 @@ impl Session {
         let known = self.prefixes_for(text).await?;
         let written = Written::new(text, Request::Query, &known);
         self.declared.add_those_of(&written);
+        hint::about_tags(&written);
         let statement = visible.statement(&written);
         let query = Query { client: &self.client, written: &written, statement, position: Position::Latest };
         let began = self.client.env().now();

@@ -28,7 +28,9 @@ impl Bindings {
                 "--bind names ?{name} twice: give it one term, or put both into VALUES"
             );
         }
-        Ok(Written::new(text, request, known).with_bound(names.into_iter()))
+        let written = Written::new(text, request, known).with_bound(names.into_iter());
+        super::hint::about_tags(&written);
+        Ok(written)
     }
 
     /// Adds them to a statement for an api node.

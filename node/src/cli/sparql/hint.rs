@@ -20,6 +20,11 @@ pub enum Caller {
 /// An update deletes from the default graph alone, even if its WHERE reads all graphs.
 const HOW_TO_DELETE: &str = "  To delete from a named graph, name it: DELETE WHERE { GRAPH ?g { ... } }";
 
+/// Warns of a comparison that is never true.
+pub fn about_tags(written: &Written<'_>) {
+    written.warning_about_tags().into_iter().for_each(|warning| eprintln!("warning: {warning}"));
+}
+
 /// Explains an empty result.
 pub async fn after_query(query: &Query<'_>, version: Version, caller: Caller) {
     print_about_relations(query.client, query.written, version).await;

@@ -51,7 +51,7 @@ impl Model {
                 let triples = rows.iter().flat_map(|row| instantiate(template, row, &mut Blanks::new()));
                 distinct(triples).into_iter().map(|triple| terms(triple).map(Some).into()).collect()
             }
-            Form::Describe(_) => return Err(Failure::Undetermined),
+            Form::Describe(..) | Form::ConstructQuads(_) => return Err(Failure::Undetermined),
         })
     }
 

@@ -39,6 +39,7 @@ impl Model {
 
     fn apply(&mut self, operation: &Operation) -> Result<()> {
         match operation {
+            Operation::Require { .. } => unreachable!("only a dialect has it"),
             Operation::InsertData(data) => self.insert(quads(data, &Row::new())),
             Operation::DeleteData(data) => self.delete(quads(data, &Row::new())),
             Operation::Modify(modify) => {

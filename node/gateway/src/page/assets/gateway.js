@@ -6,7 +6,7 @@ import { isRenewalDue } from "./login.js";
 import { askForToken, renewToken, token } from "./token.js";
 
 /**
- * @typedef {{text: string, type: string, version: string | null, isTruncated: boolean}} Answer
+ * @typedef {{text: string, type: string, version: string | null, notice: string | null, isTruncated: boolean}} Answer
  * @typedef {{text: string, at: string, union?: boolean, infer?: boolean}} Request Without these two, the settings decide.
  * @typedef {{at?: string, union?: boolean, infer?: boolean, accept?: string, format?: string, timeoutS?: number, mibMax?: number, signal?: AbortSignal}} Options
  * @typedef {{after: string, until: string, graph?: string, subject?: string}} Span The changes between two versions.
@@ -38,6 +38,8 @@ export const READ_MIB_MAX = 8;
 /** Of a response that may have geometries: some 300,000 points with their IRIs, or one of the longest literals. */
 export const GEOMETRY_MIB_MAX = 64;
 
+/** Without this parameter, the endpoint of another database than `default` has Fuseki's meaning. */
+const dialect = "beam";
 const QUERY = "application/sparql-query";
 const UPDATE = "application/sparql-update";
 const PARSED_FORMATS = "application/sparql-results+json, application/n-triples";
@@ -68,7 +70,8 @@ export async function query(text, options) {
   const response = await queryResponse(text, options);
   const type = (response.headers.get("Content-Type") ?? "").split(";")[0];
   try {
-    return { type, version: response.headers.get("Beam-Version"), ...(await readCapped(response, options.mibMax)) };
+    const [version, notice] = ["Beam-Version", "Beam-Notice"].map((name) => response.headers.get(name));
+    return { type, version, notice, ...(await readCapped(response, options.mibMax)) };
   } catch {
     options.signal?.throwIfAborted();
     const detail = "The query failed, or the connection broke, after the first rows. Run it again, or add a LIMIT.";
@@ -79,7 +82,7 @@ export async function query(text, options) {
 /** @type {(text: string, options: Options) => Promise<Response>} */
 export function queryResponse(text, options) {
   const { at = "latest", union, infer, accept = PARSED_FORMATS, format, timeoutS, signal } = options;
-  const path = address("sparql", { at, "union-default-graph": union, infer, format, timeout: timeoutS });
+  const path = address("sparql", { at, "union-default-graph": union, infer, format, timeout: timeoutS, dialect });
   return send(path, { method: "POST", headers: { "Content-Type": QUERY, Accept: accept }, body: text, signal });
 }
 
@@ -106,7 +109,7 @@ export async function plan({ text, at, union, infer }, analyze, signal) {
  */
 export async function update(text, { union, infer, signal }) {
   const request = { method: "POST", headers: { "Content-Type": UPDATE, ...REPORT }, body: text, signal };
-  const path = address("sparql", { "union-default-graph": union, infer });
+  const path = address("sparql", { "union-default-graph": union, infer, dialect });
   return outcomeOf(await send(path, { ...request, doubt: " The update may have committed." }));
 }
 

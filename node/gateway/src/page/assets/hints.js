@@ -86,3 +86,10 @@ export async function recentHint(readRecent, signal) {
 function hintView(message, buttons) {
   return html("div", { class: "notice hint" }, html("p", {}, message), buttons);
 }
+
+/** @type {(answer: import("./gateway.js").Answer) => HTMLElement | undefined} */
+export function tagHint({ notice }) {
+  if (notice !== "language_case") return undefined;
+  const message = "LANG returns tags in lower case, so a comparison with capitals is never true. Use LANGMATCHES.";
+  return html("div", { class: "notice hint" }, html("p", {}, message));
+}

@@ -9,7 +9,7 @@ import { Editor } from "./editor.js";
 import { EXAMPLES, drawExamples, isExample } from "./examples.js";
 import { count, duration } from "./format.js";
 import { emptiedBy, query, update } from "./gateway.js";
-import { emptyHint, recentHint } from "./hints.js";
+import { emptyHint, recentHint, tagHint } from "./hints.js";
 import { remember, startHistory } from "./history.js";
 import { isUpdate } from "./lexer.js";
 import { planView } from "./plan.js";
@@ -178,7 +178,7 @@ async function runQuery(request, signal) {
   const elapsed = duration(performance.now() - start);
   const result = parseResult(answer);
   learnPredicates(result.rows);
-  advise(emptyHint(request, result, runWithUnion, signal), signal);
+  advise(tagHint(answer) ?? emptyHint(request, result, runWithUnion, signal), signal);
   if (byId("version").hidden) byId("version").value = answer.version ?? "";
   const rows = `${answer.isTruncated ? "The first " : ""}${count(result.rows.length, result.kind)}`;
   return {

@@ -14,7 +14,7 @@ import { toast } from "./toast.js";
 
 const LISTED_MAX = 5;
 /** The fields of the form that are parameters of `/store`. */
-const OPTIONS = ["odd-terms", "format", "encoding", "base", "blank-nodes", "context", "skip-invalid", "rdf-star"];
+const OPTIONS = ["odd-terms", "format", "encoding", "base", "blank-nodes", "context", "skip-invalid", "rdf-star", "literals"];
 
 /** @type {File[]} */
 let files = [];

@@ -4,15 +4,27 @@ use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::protocols::rdf4j;
 use crate::rights::Right;
+use beam_engine::Peer;
 use beam_rdf::convert::check_iri;
 use beam_rdf::label::LabelEncoding;
 use beam_rdf::read::{Encoding, Format, OddTerms};
+use beam_rdf::tdb2::Literals;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The names of the parameters. In RDF4J's protocol, `context` names a graph, so `jsonld-context` takes its place there.
-pub const PARAMETERS: [&str; 9] =
-    ["format", "encoding", "base", "context", "jsonld-context", "rdf-star", "skip-invalid", "odd-terms", "blank-nodes"];
+pub const PARAMETERS: [&str; 10] = [
+    "format",
+    "encoding",
+    "base",
+    "context",
+    "jsonld-context",
+    "rdf-star",
+    "skip-invalid",
+    "odd-terms",
+    "blank-nodes",
+    "literals",
+];
 
 /// What a request has chosen.
 pub struct Choices {
@@ -24,6 +36,7 @@ pub struct Choices {
     pub is_rdf_star: bool,
     pub skips_invalid: bool,
     pub odd_terms: OddTerms,
+    pub literals: Literals,
     /// Set if the labels of blank nodes name the nodes of the database.
     pub kept_labels: Option<LabelEncoding>,
 }
@@ -59,6 +72,7 @@ impl Choices {
             is_rdf_star: is_rdf_star(exchange)? || star.is_some(),
             skips_invalid: exchange.parameters.switch("skip-invalid")?.unwrap_or(false),
             odd_terms: odd_terms(exchange)?,
+            literals: literals(exchange)?,
             kept_labels: match given("blank-nodes")? {
                 None => None,
                 Some("keep") => Some(LabelEncoding::Plain),
@@ -69,11 +83,9 @@ impl Choices {
     }
 }
 
-/// Whether `<< … >>` in a body or an update is a quoted triple. That is RDF4J's meaning. Beam's client for Python uses that protocol
-/// for its transactions, with the meaning of `/sparql`.
+/// Whether `<< … >>` in a body or an update is a quoted triple. That is RDF4J's meaning.
 pub fn is_rdf_star(exchange: &Exchange<'_>) -> Result<bool, Problem> {
-    let is_own_client = exchange.head.headers.get(hyper::header::USER_AGENT).is_some_and(|agent| agent == "beam-rdf");
-    Ok(exchange.parameters.switch("rdf-star")?.unwrap_or(rdf4j::serves(exchange) && !is_own_client))
+    Ok(exchange.parameters.switch("rdf-star")?.unwrap_or(exchange.peer() == Some(Peer::Rdf4j)))
 }
 
 /// What the request wants for odd terms. Only an admin may keep them, because other programs may then refuse the database's exports.
@@ -83,5 +95,14 @@ pub fn odd_terms(exchange: &Exchange<'_>) -> Result<OddTerms, Problem> {
         Some("repair") => Ok(OddTerms::Repair),
         Some("keep") => exchange.caller.require(Right::KeepOddTerms).map(|()| OddTerms::Keep),
         Some(other) => Err(Problem::invalid(format!("`odd-terms` must be refuse, repair or keep, not {other:?}"))),
+    }
+}
+
+/// The form in which the request wants its literals stored.
+pub fn literals(exchange: &Exchange<'_>) -> Result<Literals, Problem> {
+    match exchange.parameters.one("literals")? {
+        None | Some("" | "written") => Ok(Literals::Written),
+        Some("tdb2") => Ok(Literals::Tdb2),
+        Some(other) => Err(Problem::invalid(format!("`literals` must be written or tdb2, not {other:?}"))),
     }
 }

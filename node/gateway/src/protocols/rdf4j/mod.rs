@@ -2,22 +2,24 @@
 //!
 //! [`path`] makes its URLs. [`repositories`] lists, creates and drops databases, by a [`config`]. [`operation`] has queries
 //! and updates, [`statements`] reads and writes facts by a [`selection`] or from a body with [`facts`], [`namespaces`] has the
-//! prefixes, and [`transaction`] runs the same requests as the steps of an open transaction.
+//! prefixes, and [`transaction`] runs the same requests as the steps of an open transaction. [`graphdb`] has the routes that only
+//! GraphDB has.
 //!
 //! The protocol differs from the other routes as its clients expect:
 //! - the default graph of a query is the union of all graphs, and a delete that names no graph deletes from all graphs;
 //! - `infer=true` is sent with every request, so it means "as the database is set";
-//! - a few prefixes need no declaration ([`prologue`]);
+//! - a text has RDF4J's [dialect](beam_engine::Peer::Rdf4j), and a few prefixes need no declaration;
 //! - errors are plain text, unless the request accepts problem documents.
 //!
 //! The gateway keeps no state of a transaction. Its URL has the key, which is a secret: no record, trace or log has it.
 
 mod config;
 mod facts;
+pub mod graphdb;
 pub mod namespaces;
 pub mod operation;
+mod own_prefixes;
 mod path;
-mod prologue;
 pub mod repositories;
 pub mod selection;
 pub mod statements;
@@ -25,15 +27,15 @@ pub mod transaction;
 mod window;
 
 pub use operation::base_iri;
+pub use own_prefixes::OwnPrefixes;
 pub use path::without_secret;
 pub use transaction::WriteStep;
 pub use window::Window;
 
-use crate::http::body::{Incoming, Response, json, whole};
+use crate::http::body::{Incoming, Response, whole};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::routes::Errors;
-use serde_json::json;
 
 /// The version of the protocol that has PREPARE and the settings of transactions.
 const PROTOCOL_VERSION: &str = "12";
@@ -42,14 +44,9 @@ pub async fn protocol() -> Result<Response, Problem> {
     Ok(text(PROTOCOL_VERSION.to_owned()))
 }
 
-/// GraphDB's description of the caller. Its client for JavaScript sends a password only after it has read this.
-pub async fn user(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    Ok(json(&json!({ "username": exchange.caller.token, "authorities": [] })))
-}
-
 pub fn unknown() -> Problem {
     Problem::not_found(
-        "a repository has only statements, size, contexts, namespaces, rdf-graphs, config and transactions",
+        "a repository has only statements, size, contexts, namespaces, rdf-graphs, config, health and transactions",
     )
 }
 

@@ -1,6 +1,7 @@
 //! The prefixes of a database, which the protocol calls namespaces.
 //!
-//! As with an upload, any writer of all graphs may add a prefix whose name is new. Only an admin changes or removes one.
+//! As with an upload, any writer of all graphs may add a prefix whose name is new. Only an admin changes or removes one. Other
+//! callers get [prefixes of their own](super::own_prefixes).
 
 use super::operation;
 use crate::http::body::{Incoming, Response, SizeLimit, empty};
@@ -9,12 +10,15 @@ use crate::http::results;
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read::{Wanted, read_version, resolve};
 use crate::pipeline::write::{Change, write};
+use crate::pipeline::{key, precondition};
+use crate::protocols::sparql::NOTICE;
 use crate::rights::Right;
 use beam_client::{ClientError, SETTINGS_GRAPH, Statement};
 use beam_wire::own::own_statement;
 use beam_wire::settings::{PREFIX, PREFIXES_MAX, check_prefix, check_prefix_name};
 use beam_wire::{Code, Position, Term, Version};
 use hyper::StatusCode;
+use hyper::header::HeaderValue;
 use percent_encoding::percent_decode_str;
 use std::collections::BTreeMap;
 
@@ -64,19 +68,17 @@ pub async fn remove(exchange: &Exchange<'_>, body: Incoming) -> Result<Response,
 
 /// The prefixes of a version that the caller may see.
 async fn visible(exchange: &Exchange<'_>, version: Version) -> Result<BTreeMap<String, String>, Problem> {
-    if !exchange.caller.has(Right::ReadPrefixes) {
-        return Ok(BTreeMap::new());
+    let mut prefixes = BTreeMap::new();
+    if exchange.caller.has(Right::ReadPrefixes) {
+        prefixes = exchange.known.settings(&exchange.client()?, version).await?.prefixes.clone();
     }
-    Ok(exchange.known.settings(&exchange.client()?, version).await?.prefixes.clone())
+    prefixes.extend(exchange.gateway.own_prefixes.of(exchange));
+    Ok(prefixes)
 }
 
 /// Sets a prefix to the namespace in the body.
 pub async fn set(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let name = &name_in(exchange);
-    let is_admin = exchange.caller.has(Right::ChangeSettings);
-    if !is_admin {
-        exchange.caller.require(Right::WriteAll)?;
-    }
     let limit = SizeLimit { bytes: BODY_BYTES_MAX, advice: "send only the IRI of the namespace" };
     let content = exchange.short_body(body, limit).await?;
     let text = beam_engine::decode(content).map_err(|_| Problem::invalid("the namespace is not UTF-8 text"))?;
@@ -84,7 +86,15 @@ pub async fn set(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Pr
     exchange.record.select([("namespace", namespace)].into_iter());
     check_prefix(name, namespace).map_err(ClientError::from)?;
 
-    if is_admin {
+    if !exchange.caller.has(Right::ChangeSettings) && !exchange.caller.has(Right::WriteAll) {
+        precondition::refuse(exchange).and(key::refuse(exchange))?;
+        resolve(exchange, Position::Latest).await?;
+        exchange.gateway.own_prefixes.set(exchange, name, namespace);
+        let mut response = empty(StatusCode::NO_CONTENT);
+        response.headers_mut().insert(NOTICE, HeaderValue::from_static("prefix_not_stored"));
+        return Ok(response);
+    }
+    if exchange.caller.has(Right::ChangeSettings) {
         let fact = setting(&format!("<{PREFIX}{name}> <{namespace}>"));
         return commit(exchange, &format!("{} ; INSERT DATA {{ {fact} }}", removal(name))).await;
     }

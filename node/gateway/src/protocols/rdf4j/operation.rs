@@ -1,12 +1,11 @@
 //! Queries and updates, with the parameters and the meaning that the protocol gives them.
 
 use super::path::repository_url;
-use super::prologue;
 use crate::http::body::{self, Incoming, Response};
 use crate::http::problem::{Malformed, Problem};
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key::fingerprint;
-use crate::protocols::sparql;
+use crate::protocols::{sparql, tags};
 use crate::share::Permit;
 use beam_client::{DEFAULT_GRAPH, Statement};
 use beam_engine::Request;
@@ -95,12 +94,11 @@ pub fn text<'e>(exchange: &'e Exchange<'_>, expected: Request) -> Result<&'e str
 
 /// A text with the parameters and the caller's rights. Its default graph is the union, unless the request says otherwise.
 pub async fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<Statement, Problem> {
-    let text = &prologue::complete(text);
     let mut statement = match request {
         Request::Query => {
             sparql::query_statement(exchange, text).await.map_err(|problem| problem.about(Malformed::Query))?
         }
-        Request::Update => sparql::statement(exchange, request, text)?,
+        Request::Update => tags::complete(exchange, sparql::statement(exchange, request, text)?).await?,
     };
     statement.options.union_default_graph.get_or_insert(true);
     statement.deletes_from_all_graphs = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(true);

@@ -76,6 +76,10 @@ impl Form {
     pub fn statement(self, exchange: &Exchange<'_>, selection: &Selection) -> Result<Statement, Problem> {
         selection.graphs.iter().try_for_each(|graph| exchange.caller.may_read(graph.as_ref()))?;
         Ok(match self {
+            // A PUT of the same graphs would state what was inferred.
+            Form::Facts if selection.is_whole() && !selection.graphs.is_empty() => {
+                selection.facts(exchange).infer(false)
+            }
             Form::Facts => selection.facts(exchange).infer(exchange.parameters.switch("infer")?.filter(|on| !on)),
             Form::Size => selection.count(exchange),
             Form::Graphs => selection.named_graphs(exchange),

@@ -17,8 +17,8 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key::fingerprint;
 use crate::pipeline::read::{Session, resolve};
 use crate::pipeline::upload::Uploaded;
-use crate::pipeline::write::{Change, write};
-use crate::protocols::sparql;
+use crate::pipeline::write::{Change, keep_prefixes, write};
+use crate::protocols::{sparql, tags};
 use crate::rights::Right;
 use crate::routes::{Address, Effect};
 use beam_client::{Client, ClientError, Edit, Graphs, Isolation, OpenTransaction, TransactionKey};
@@ -154,8 +154,7 @@ pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
         Action::Add | Action::Delete => Box::pin(edit(exchange, key, action, body)).await,
         Action::Update => Box::pin(update(exchange, key, body)).await,
         Action::Ping => Ok(super::text(resume(exchange, key)?.keep_alive().await?.as_millis().to_string())),
-        // Nothing is locked, so only the commit can find a conflict.
-        Action::Prepare => Ok(resume(exchange, key)?.keep_alive().await.map(|_| empty(StatusCode::OK))?),
+        Action::Prepare => Box::pin(prepare(exchange, key)).await,
         Action::Commit => Box::pin(commit(exchange, key)).await,
         Action::Rollback => Box::pin(rollback(exchange, key)).await,
     }
@@ -177,7 +176,7 @@ async fn query(exchange: &mut Exchange<'_>, key: TransactionKey, body: Incoming)
     let session = Session::of(exchange)?;
     let text = operation::text(exchange, Request::Query)?;
     exchange.ticket.set_query(text);
-    let statement = operation::statement(exchange, Request::Query, text).await?;
+    let statement = tags::complete(exchange, operation::statement(exchange, Request::Query, text).await?).await?;
     let answer = match resume(exchange, key)?.query_statement(&statement).await {
         Ok(answer) => answer,
         Err(error) => {
@@ -187,7 +186,7 @@ async fn query(exchange: &mut Exchange<'_>, key: TransactionKey, body: Incoming)
         }
     };
     let version = answer.version();
-    Ok(session.label(results::respond(exchange, answer, ()).await?, version))
+    Ok(session.label(tags::with_notice(results::respond(exchange, answer, ()).await?, &statement), version))
 }
 
 async fn read(exchange: &Exchange<'_>, key: TransactionKey, form: Form) -> Result<Response, Problem> {
@@ -223,6 +222,9 @@ async fn edit(
     let transaction = exchange.client_within(exchange.caller.limits.transfer_timeout).resume_transaction(key);
     transaction.edit(&exchange.caller.scope(), edits).await?;
     exchange.record.rows(uploaded.facts);
+    if action == Action::Add && !uploaded.prefixes.is_empty() {
+        keep_prefixes(exchange, std::mem::take(&mut uploaded.prefixes)).await;
+    }
     let is_reported = exchange.wants_representation() || uploaded.findings.has_changes();
     let report = serde_json::json!({ "facts": uploaded.facts, "ignored_keys": uploaded.ignored_keys });
     Ok(if is_reported { crate::http::body::json(&uploaded.findings.add_to(report)) } else { empty(StatusCode::OK) })
@@ -262,6 +264,16 @@ async fn update(exchange: &mut Exchange<'_>, key: TransactionKey, body: Incoming
             Err(sparql::explain(exchange, Request::Update, &statement.sparql, error).await.about(Malformed::Query))
         }
     }
+}
+
+/// Checks the shapes. Nothing is locked, so only the commit can find a conflict.
+async fn prepare(exchange: &Exchange<'_>, key: TransactionKey) -> Result<Response, Problem> {
+    let transaction = resume(exchange, key)?;
+    match exchange.caller.has(Right::Write) {
+        true => transaction.prepare(&exchange.caller.scope()).await?,
+        false => drop(transaction.keep_alive().await?),
+    }
+    Ok(empty(StatusCode::OK))
 }
 
 /// The URL alone makes a commit safe to repeat, so it stores no receipt of an idempotency key.

@@ -30,7 +30,9 @@ fn version_1_returns_every_kind_of_term_and_no_part_of_a_document_passes_for_a_w
         Term::Triple(Box::new([iri(), iri(), Term::Triple(Box::new([iri(), iri(), iri()]))])),
     ];
     let graphs = [None, Some(iri()), Some(Term::Blank("g".into()))].into_iter().cycle();
-    let quad = |(object, graph)| Quad { fact: [iri(), iri(), object], graph };
+    // After any other predicate, a triple is one of RDF-star.
+    let reifies = Term::Iri(format!("{}reifies", crate::prefixes::RDF));
+    let quad = |(object, graph)| Quad { fact: [iri(), reifies.clone(), object], graph };
     let quads = Vec::from_iter(objects.into_iter().zip(graphs).map(quad));
 
     let mut document = BinaryRdf::start(Vec::new(), [("a".to_owned(), "a:".to_owned())]).unwrap();

@@ -102,7 +102,8 @@ impl Expander<'_> {
         let kind = definition.container.kind;
         let mut inner = context.previous.as_ref().filter(|_| kind != Kind::Indexes).unwrap_or(context).clone();
         if kind == Kind::Types {
-            inner = context::apply_scoped(self.work, &inner, inner.term(&keyed.key), Scope::Type)?;
+            // Unlike that of `@type`, this context also holds in nested nodes (Expansion Algorithm, step 13.8.3.2).
+            inner = context::apply_scoped(self.work, &inner, inner.term(&keyed.key), Scope::Node)?;
         }
         let mut values = self.items(&inner, Holder::Map(key), &keyed.value)?;
         if definition.container.has_graphs {

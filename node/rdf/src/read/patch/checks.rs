@@ -4,6 +4,7 @@
 
 use crate::read::{OddTerms, ReadError, Repairs, check_term};
 use crate::star;
+use crate::tdb2::Literals;
 use beam_wire::Term;
 use beam_wire::message::api::FactChange;
 use beam_wire::settings::UNION_GRAPH;
@@ -25,6 +26,8 @@ pub struct Checks {
     pub skip: Option<Skip>,
     /// For the terms of `A` rows. Repairs apply to `D` rows, too, so that these find what an `A` row has added.
     pub odd_terms: OddTerms,
+    /// The form of the literals of both kinds of rows.
+    pub literals: Literals,
     /// Is told of the terms that were repaired.
     pub repairs: Repairs,
 }
@@ -42,6 +45,7 @@ impl Checks {
             false => check_term(term).map_err(|error| error.to_string()),
         };
         fact.iter_mut().chain(graph.iter_mut()).try_for_each(&mut admit)?;
+        self.literals.apply(&mut fact[2]);
         let mut links = Vec::new();
         let mut prepare = |term: &mut Term| admit(term).map(|()| star::keep_labels(term));
         let [subject, _, object] = fact;

@@ -88,7 +88,7 @@ fn the_short_forms_of_turtle_and_the_labels_of_jena_are_read() {
         ("<_:a-b>", blank("a-b")),
         ("_:a-b", blank("a-b")),
         ("<_:-7f:1>", blank("escaped_2d37663a31")),
-        ("<< _:a ex:p 1>>", Term::Triple(Box::new([blank("a"), iri("urn:ex:p"), typed("1", "integer")]))),
+        ("<<( _:a ex:p 1)>>", Term::Triple(Box::new([blank("a"), iri("urn:ex:p"), typed("1", "integer")]))),
     ];
     for (text, object) in table {
         for end in [".", " <urn:x-arq:DefaultGraphNode> . # done"] {
@@ -114,7 +114,7 @@ fn an_invalid_or_incomplete_patch_is_refused_with_its_line() {
         ("A <x:s> <x:p> 1 .\nTC .\n", "p:2: this row ends a transaction"),
         ("TX .\nA <x:s> <x:p>\nTC .\n", "p:2: expected an RDF term, not \"TC\""),
         ("TX .\nA <x:s> <x:p> 1\nTC .\n", "p:2: expected a graph, or the `.`"),
-        ("TX .\nA <s> <x:p> <x:o> .\nTA .\n", "p:2: invalid IRI"),
+        ("TX .\nA <s> <x:p> <x:o> .\nTA .\n", "p:2: \"s\" is not a valid IRI"),
         ("A 1 <x:p> <x:o> .", "p:1: a literal cannot be a subject"),
         ("A <x:s> <x:p> \"a\nb\" .", "p:1: a string lacks its closing quote"),
         ("A <x:s> <x:p> \"\\uD800\" .", "p:1: `\\uD800` is no valid escape"),

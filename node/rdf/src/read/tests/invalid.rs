@@ -96,8 +96,8 @@ fn what_is_too_large_is_skipped() {
 fn a_json_document_is_read_up_to_semantic_errors_only() {
     let error = quads("{\"@id\": \"urn:a\",\n \"urn:p\": oops}", Format::JsonLd).unwrap_err();
     assert_eq!((error.line, error.skipped), (Some(2), None));
-    let error = quads("{\"@context\": \"https://schema.org/\", \"name\": \"A\"}", Format::JsonLd).unwrap_err();
-    assert!(error.message.contains("https://schema.org/") && error.message.contains("into the document"), "{error}");
+    let error = quads("{\"@context\": \"https://example.org/\", \"name\": \"A\"}", Format::JsonLd).unwrap_err();
+    assert!(error.message.contains("https://example.org/") && error.message.contains("not fetched"), "{error}");
 }
 
 #[test]

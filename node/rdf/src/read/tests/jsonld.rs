@@ -36,7 +36,7 @@ fn ill_formed_terms_are_errors_with_their_place() {
         &errors,
         &[
             r#"data:2:9: "urn:a b" is not a valid IRI"#,
-            r#"data:3:56: "en_US" is not a valid language tag"#,
+            r#"data:3:56: "en_us" is not a valid language tag"#,
             r#"data:4:36: "http://x/c d" is"#,
             r#"data:5:18: "http://x/e f" is"#,
             r#"data:6:27: "http://base/g h" is"#,

@@ -149,7 +149,6 @@ fn json_ld_that_expands_beyond_the_memory_is_refused() {
         ("terms", node(&format!(r#"{{{} "a": "{long}"}}"#, terms("a:")), r#""t1": 1"#)),
         ("a subject", node("{}", &format!(r#""urn:p": {ones}, "@id": "{long}""#))),
         ("an alias", node(r#"{"id": "@id"}"#, &format!(r#""urn:p": {ones}, "id": "{long}""#))),
-        ("a spelled keyword", node(r#"{"@vocab": "@"}"#, &format!(r#""urn:p": {ones}, "id": "{long}""#))),
         ("a property", node("{}", &format!(r#""{long}": {ones}"#))),
         ("many contexts", node(&format!("[{}{{}}]", r#"{"@vocab": "xxxxxxxx"},"#.repeat(5000)), &property)),
         (

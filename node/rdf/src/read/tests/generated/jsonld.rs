@@ -144,6 +144,10 @@ impl Writer {
             let key = self.pick(if depth == 0 { &KEYS[..10] } else { &KEYS });
             node.insert(key.into(), self.value_of(key, depth.saturating_sub(1)));
         }
+        // The standard refuses both together in one of their two orders.
+        if node.contains_key("@reverse") {
+            node.remove("reverse");
+        }
         node
     }
 
@@ -176,7 +180,7 @@ impl Writer {
             "types" => self.map(&TYPES, node),
             "graph" | "reverse" | "@included" | "@graph" => self.some(node),
             "@reverse" => json!({ "plain": node(self), "reverse": node(self) }),
-            "json" => json!({ "b": [1.5, 1e21, 1e-7, 100, null, true], "a": "\"é\n", "": {} }),
+            "json" => json!({ "b": [1.5, 1e21, 1e-6, 100, null, true], "a": "\"é\n", "": {} }),
             "nest" => json!({ "plain": self.item(depth), "nest": { "changing": self.pick(&REFERENCES) } }),
             _ => self.some(|writer| writer.item(depth)),
         }

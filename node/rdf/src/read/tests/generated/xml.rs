@@ -19,6 +19,7 @@ pub enum Writing {
     Plain,
     /// With entities, defaults of attributes, comments, CDATA sections, relative bases and old names.
     Disguised,
+    /// As much of that as Jena reads, and XML literals.
     WithLiterals,
 }
 
@@ -107,7 +108,10 @@ impl Writer {
     }
 
     fn attribute(&mut self, name: &str, value: &str) -> String {
-        let is_old = matches!(name, "rdf:about" | "rdf:resource" | "rdf:ID" | "rdf:parseType") && self.disguises(0.1);
+        // Jena does not read all of the old names.
+        let may_be_old = matches!(name, "rdf:about" | "rdf:resource" | "rdf:ID" | "rdf:parseType")
+            && self.writing == Writing::Disguised;
+        let is_old = may_be_old && self.disguises(0.1);
         let name = if is_old { &name["rdf:".len()..] } else { name };
         let (first, rest) = value.split_at(value.char_indices().nth(4).map_or(value.len(), |(at, _)| at));
         let [first, rest] = [first, rest].map(|part| self.escaped(part));
@@ -168,7 +172,8 @@ impl Writer {
             let text = self.pick(&TEXTS);
             attributes += &self.attribute("e:title", text);
         }
-        if self.tree.random_bool(0.1) {
+        // oxrdfxml overlooks a type that is the only attribute of a property.
+        if self.tree.random_bool(0.2) && (self.writing == Writing::WithLiterals || !attributes.is_empty()) {
             attributes += &self.reference("rdf:type");
         }
         attributes
@@ -188,7 +193,8 @@ impl Writer {
                 attributes += &self.attribute("xmlns", "http://default.example/");
                 "Own"
             }
-            "e:Marked" if self.writing == Writing::Plain => {
+            // Jena turns the defaults of attributes off.
+            "e:Marked" if self.writing != Writing::Disguised => {
                 attributes += " e:mark=\"by default\"";
                 "e:Marked"
             }

@@ -1,11 +1,11 @@
-//! The body of an upload in RDF4J's binary RDF. The input is all that follows the first five bytes, which name the format.
-//! Marked pieces are repeated.
+//! The body of an upload in RDF4J's binary RDF, RDF Thrift or RDF/JSON. The first byte chooses the format, and marked pieces are
+//! repeated. Binary RDF gets its first five bytes from the target.
 
 #![no_main]
 
 use beam_fuzz::Limits;
-use beam_rdf::read::{Allowance, Options, Quad, ReadError};
-use beam_rdf::write::BinaryRdf;
+use beam_rdf::read::{Allowance, Options, PeerFormat, Quad, ReadError};
+use beam_rdf::write::{BinaryRdf, RdfJson, Thrift, WriteError};
 use std::io::Cursor;
 use std::time::Duration;
 
@@ -28,8 +28,10 @@ const REWRITTEN_BYTES_MAX: usize = 64 << 10;
 const REWRITTEN_FACTS_MAX: usize = 20;
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    let body = [HEAD, &repeated(bytes)].concat();
-    LIMITS.check(|| check(body));
+    let Some((choice, bytes)) = bytes.split_first() else { return };
+    let format = [None, Some(PeerFormat::Thrift), Some(PeerFormat::RdfJson)][usize::from(choice % 3)];
+    let body = [if format.is_none() { HEAD } else { &[] }, &repeated(bytes)].concat();
+    LIMITS.check(|| check(format, body));
 });
 
 /// Mutations alone hardly make long strings, many references or deep nesting.
@@ -40,8 +42,8 @@ fn repeated(bytes: &[u8]) -> Vec<u8> {
 
 /// All facts that are read are valid, and return unchanged through the writer. An error ends the document, unless its
 /// statement can be skipped.
-fn check(body: Vec<u8>) {
-    let Ok(quads) = read(body) else { return };
+fn check(format: Option<PeerFormat>, body: Vec<u8>) {
+    let Ok(quads) = read(format, body) else { return };
     let mut quads = quads.filter(|quad| !matches!(quad, Err(ReadError { skipped: Some(_), .. })));
     for (number, quad) in quads.by_ref().map_while(Result::ok).enumerate() {
         let mut terms = quad.fact.iter().chain(&quad.graph);
@@ -49,15 +51,37 @@ fn check(body: Vec<u8>) {
 
         let bytes = beam_wire::command::Builder::bytes_of(&quad.fact, quad.graph.as_ref());
         if number < REWRITTEN_FACTS_MAX && bytes <= REWRITTEN_BYTES_MAX {
-            let mut document = BinaryRdf::start(Vec::new(), []).unwrap();
-            document.write(&quad.fact, quad.graph.as_ref()).unwrap();
-            assert_eq!(Vec::from_iter(read(document.finish().unwrap()).unwrap()), [Ok(quad)]);
+            let document = write(format, &quad).unwrap();
+            assert_eq!(Vec::from_iter(read(format, document).unwrap()), [Ok(quad)]);
         }
     }
     assert_eq!(quads.next(), None);
 }
 
-fn read(body: Vec<u8>) -> Result<impl Iterator<Item = Result<Quad, ReadError>>, ReadError> {
-    let options = Options { keeps_labels: true, ..Options::default() };
+fn write(format: Option<PeerFormat>, Quad { fact, graph }: &Quad) -> Result<Vec<u8>, WriteError> {
+    match format {
+        None => {
+            let mut document = BinaryRdf::start(Vec::new(), [])?;
+            document.write(fact, graph.as_ref())?;
+            document.finish()
+        }
+        Some(PeerFormat::Thrift) => {
+            let mut document = Thrift(Vec::new());
+            document.fact(fact, graph.as_ref())?;
+            Ok(document.0)
+        }
+        Some(PeerFormat::RdfJson) => {
+            let mut document = RdfJson::start(Vec::new());
+            document.write(fact, graph.as_ref())?;
+            document.finish()
+        }
+    }
+}
+
+fn read(
+    peer_format: Option<PeerFormat>,
+    body: Vec<u8>,
+) -> Result<impl Iterator<Item = Result<Quad, ReadError>>, ReadError> {
+    let options = Options { peer_format, keeps_labels: true, ..Options::default() };
     options.read_body(Cursor::new(body), "body", None, 1, Allowance::new(BODY_BYTES, PARSER_MEMORY_BYTES))
 }

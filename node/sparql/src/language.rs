@@ -1,0 +1,184 @@
+//! The case of language tags in expressions. Beam stores tags in lower case, and other stores keep `en-GB`.
+
+use crate::algebra::{Element, Expression, Operator, Pattern};
+use crate::tokens::{Kind, Token, tokens};
+use crate::{Child, Dialect};
+use oxrdf::vocab::xsd;
+use oxrdf::{Literal, Variable};
+use std::collections::HashSet;
+
+/// A longer text is not searched for how it uses LANG.
+const SEARCHED_BYTES_MAX: usize = 64 << 10;
+
+/// Whether the case of tags matters to a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TagUse<'t> {
+    /// LANG stands only in LANGMATCHES, or beside strings in lower case.
+    Indifferent,
+    /// LANG is compared with this string, which has capitals. It is given with its quotes.
+    Capitals(&'t str),
+    /// Anything else.
+    Other,
+}
+
+/// Judges a text by its tokens.
+pub fn tag_use(text: &str) -> TagUse<'_> {
+    if !text.as_bytes().windows(4).any(|word| word.eq_ignore_ascii_case(b"lang")) {
+        return TagUse::Indifferent;
+    }
+    if text.len() > SEARCHED_BYTES_MAX {
+        return TagUse::Other;
+    }
+
+    let tokens = Vec::from_iter(tokens(text));
+    let mut found = TagUse::Indifferent;
+    for (at, _) in tokens.iter().enumerate().filter(|(_, token)| token.is_word("LANG")) {
+        match compared_strings(&tokens[..at], &tokens[at + 1..]) {
+            None => found = TagUse::Other,
+            Some(strings) => {
+                if let Some(string) = strings.iter().find(|string| string.text.bytes().any(|c| c.is_ascii_uppercase()))
+                {
+                    return TagUse::Capitals(string.text);
+                }
+            }
+        }
+    }
+    found
+}
+
+/// The strings with which the LANG between these tokens is compared. None if it has another use.
+fn compared_strings<'a, 't>(before: &'a [Token<'t>], after: &'a [Token<'t>]) -> Option<&'a [Token<'t>]> {
+    let is_comparison = |token: &Token<'_>| matches!(token.text, "=" | "!=");
+    let [_, Token { kind: Kind::Variable, .. }, Token { text: ")", .. }, after @ ..] = after else { return None };
+    let after = after.split_first().filter(|(first, _)| first.is_word("NOT")).map_or(after, |(_, rest)| rest);
+
+    let strings = match (before, after) {
+        ([.., function, _], _) if function.is_word("LANGMATCHES") => &[],
+        (_, [sign, string, ..]) if is_comparison(sign) => std::slice::from_ref(string),
+        ([.., string, sign], _) if is_comparison(sign) => std::slice::from_ref(string),
+        (_, [word, _, list @ ..]) if word.is_word("IN") => list.split(|token| token.text == ")").next()?,
+        _ => return None,
+    };
+    strings.iter().all(|token| token.kind == Kind::String || token.text == ",").then_some(strings)
+}
+
+/// Gives the calls of LANG in a pattern the meaning of a dialect.
+pub(crate) fn rewrite(pattern: &mut Pattern, dialect: Dialect) {
+    if dialect.peer.is_some() || dialect.has_usual_case {
+        let mut tags = Tags { variables: HashSet::new(), has_usual_case: dialect.has_usual_case };
+        tags.collect(Child::Pattern(pattern));
+        tags.rewrite(Child::Pattern(pattern));
+    }
+}
+
+struct Tags {
+    /// The variables that BIND or AS gives a tag.
+    variables: HashSet<Variable>,
+    has_usual_case: bool,
+}
+
+impl Tags {
+    fn collect(&mut self, node: Child<&Pattern, &Expression, &Variable>) {
+        match node {
+            Child::Pattern(pattern) => {
+                pattern.children(&mut |child| self.collect(child));
+                let Pattern::Sequence(elements) = pattern else { return };
+                for element in elements {
+                    if let Element::Bind(variable, expression) = element
+                        && self.is_tag(expression)
+                    {
+                        self.variables.insert(variable.clone());
+                    }
+                }
+            }
+            Child::Expression(expression) => expression.children(&mut |child| self.collect(child)),
+            Child::Variable(_) => {}
+        }
+    }
+
+    fn is_tag(&self, expression: &Expression) -> bool {
+        match (expression, expression.as_call()) {
+            (Expression::Variable(variable), _) => self.variables.contains(variable),
+            (_, Some(("STR", [inner]))) => self.is_tag(inner),
+            (_, call) => matches!(call, Some(("LANG", _))),
+        }
+    }
+
+    fn rewrite(&self, node: Child<&mut Pattern, &mut Expression, &mut Variable>) {
+        let expression = match node {
+            Child::Pattern(pattern) => return pattern.children_mut(&mut |child| self.rewrite(child)),
+            Child::Expression(expression) => expression,
+            Child::Variable(_) => return,
+        };
+        let function = expression.as_call().map(|(name, _)| name);
+        let operands: Vec<&mut Expression> = match expression {
+            Expression::Compare(Operator::Equal, operands) => operands.iter_mut().collect(),
+            Expression::In(operand, list) => [&mut **operand].into_iter().chain(list).collect(),
+            Expression::Call(_, operands) if matches!(function, Some("sameTerm" | "LANGMATCHES")) => {
+                operands.iter_mut().collect()
+            }
+            _ => {
+                self.rewrite_below(expression);
+                if self.has_usual_case && function == Some("LANG") {
+                    let usual_case = beam_functions::by_iri(beam_functions::USUAL_CASE).expect("the table has it");
+                    wrap(expression, |tag| Expression::Call(usual_case, vec![tag]));
+                }
+                return;
+            }
+        };
+
+        let compares_tags = operands.iter().any(|operand| self.is_tag(operand));
+        for operand in operands {
+            if compares_tags { self.lower(operand) } else { self.rewrite(Child::Expression(operand)) }
+        }
+    }
+
+    fn rewrite_below(&self, expression: &mut Expression) {
+        expression.children_mut(&mut |child| self.rewrite(child));
+    }
+
+    /// Puts an operand into lower case. LANG and constants keep the forms that the planner knows.
+    fn lower(&self, operand: &mut Expression) {
+        let lower_case = |text| Expression::call("LCASE", vec![text]);
+        match operand {
+            Expression::Literal(literal) if literal.datatype() == xsd::STRING => {
+                *literal = Literal::new_simple_literal(literal.value().to_ascii_lowercase());
+            }
+            Expression::Literal(_) | Expression::Iri(_) => {}
+            // LCASE would make an error of any other term.
+            Expression::Variable(_) => {
+                wrap(operand, |own| Expression::call("COALESCE", vec![lower_case(own.clone()), own]))
+            }
+            _ if matches!(operand.as_call(), Some(("LANG", _))) => self.rewrite_below(operand),
+            _ => {
+                self.rewrite(Child::Expression(operand));
+                wrap(operand, lower_case);
+            }
+        }
+    }
+}
+
+fn wrap(expression: &mut Expression, around: impl FnOnce(Expression) -> Expression) {
+    *expression = around(std::mem::replace(expression, Expression::And(Vec::new())));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tokens_show_whether_case_matters() {
+        for (condition, expected) in [
+            ("?lang = 'LANG(?l)'", TagUse::Indifferent),
+            ("lang(?l) = 'en' || 'de' != LANG(?l) || LANGMATCHES(LANG(?l), 'en-GB')", TagUse::Indifferent),
+            ("LANG(?l) NOT IN ('en', 'de')", TagUse::Indifferent),
+            ("LANG(?l) IN ('en', \"de-CH\")", TagUse::Capitals("\"de-CH\"")),
+            ("STRLEN(LANG(?l)) > 2 && 'EN' = LANG(?l)", TagUse::Capitals("'EN'")),
+            ("LANG(?l) = ?tag", TagUse::Other),
+            ("UCASE(LANG(?l)) = 'EN'", TagUse::Other),
+            ("LANG(", TagUse::Other),
+        ] {
+            assert_eq!(tag_use(&format!("ASK {{ FILTER({condition}) }}")), expected, "{condition}");
+        }
+    }
+}
