@@ -25,6 +25,7 @@ import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import rdflib  # type: ignore[import-not-found, unused-ignore]
 from beam_rdf import IRI, XSD, BlankNode, Literal, TripleTerm
 from harness import (
+    BEAM,
     Gateway,
     Proxy,
     beam,
@@ -80,6 +81,33 @@ class Results(unittest.TestCase):
         self.assertEqual(db.query(text, at=first.version).version, first.version)
         self.assertGreaterEqual(db.session or first.version, second.version)
         self.assertRaisesRegex(ValueError, "zone", db.query, text, at=soon.replace(tzinfo=None))
+
+
+class Freshness(unittest.TestCase):
+    def test_a_query_sees_what_another_client_has_just_written(self) -> None:
+        proxy = Proxy(self)
+        subject = new_iri()
+        for reader in (beam_rdf.connect(database().url), beam_rdf.connect(proxy.url)):
+            for _ in range(20):
+                written = database().update(f"INSERT DATA {{ <{subject}> <urn:has> [] }}").version
+                self.assertGreaterEqual(reader.query("ASK {}").version or (), written)
+        self.assertFalse(any("Beam-Session" in exchange.headers for exchange in proxy.seen))
+
+    def test_a_session_is_an_option(self) -> None:
+        proxy = Proxy(self)
+        for is_session, at in ((True, None), (False, "recent")):
+            db = beam_rdf.connect(proxy.url, session=is_session)
+            written = db.update(f"INSERT DATA {{ <{new_iri()}> <urn:n> 1 }}").version
+            db.query("ASK {}", at=at)
+            self.assertEqual(proxy.seen[-1].headers["Beam-Session"], str(written))
+        self.assertRaisesRegex(TypeError, "True or False", beam_rdf.connect, proxy.url, session=written)
+
+    def test_only_a_session_depends_on_its_version(self) -> None:
+        with beam_rdf.serve(program=BEAM, session=True) as session:
+            plain = beam_rdf.connect(session.url)
+            session.session = plain.session = "9.1"
+            self.assertRaises(beam_rdf.VersionError, session.query, "ASK {}")
+            self.assertTrue(plain.transact(lambda transaction: transaction.query("ASK {}")))
 
 
 class Bindings(unittest.TestCase):

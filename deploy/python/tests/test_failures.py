@@ -114,9 +114,7 @@ class Writes(unittest.TestCase):
             self.assertEqual(len(proxy.seen), len(faults) + 1)
             self.assertEqual(len({(exchange.headers["Idempotency-Key"], exchange.body) for exchange in proxy.seen}), 1)
 
-            written = db.session
             self.assertEqual(facts_in(graph, db), 1)
-            self.assertEqual(proxy.seen[-1].headers["Beam-Session"], str(written))
 
     def test_an_unknown_outcome_is_never_reported_as_a_refusal(self) -> None:
         for later in (request_lost, refusal(503, "unavailable"), refusal(401, "unauthenticated")):

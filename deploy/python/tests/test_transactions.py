@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
 import gzip
 import io
 import unittest
 import zipfile
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
@@ -40,6 +42,26 @@ class Transactions(unittest.TestCase):
             db.update(ADD_ONE, {"s": subject})
         self.assertEqual(facts_of(subject), 2)
         self.assertRaises(ValueError, db.transaction, isolation="weak")
+
+    def test_work_that_would_run_after_the_commit_is_refused(self) -> None:
+        subject = new_iri()
+
+        async def waiting(transaction: beam_rdf.Transaction) -> None:
+            transaction.update(ADD_ONE, {"s": subject})
+
+        def hiding(transaction: beam_rdf.Transaction) -> object:
+            transaction.update(ADD_ONE, {"s": subject})
+            return waiting(transaction)
+
+        def yielding(transaction: beam_rdf.Transaction) -> Iterator[None]:
+            yield transaction.update(ADD_ONE, {"s": subject})
+
+        self.assertRaisesRegex(TypeError, "to_thread", database().transact, waiting)
+        self.assertRaisesRegex(TypeError, "to_thread", database().transact, hiding)
+        self.assertRaisesRegex(TypeError, "yields", database().transact, yielding)
+        self.assertEqual(facts_of(subject), 0)
+        asyncio.run(asyncio.to_thread(database().transact, lambda each: each.update(ADD_ONE, {"s": subject})))
+        self.assertEqual(facts_of(subject), 1)
 
     def test_a_block_commits_at_its_end_and_only_then(self) -> None:
         db = beam_rdf.connect(database().url)

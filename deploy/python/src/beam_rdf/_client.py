@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import json
 import numbers
 import re
@@ -59,9 +60,9 @@ class Loaded:
 
 
 class Client:
-    """A session with one database, from `connect` or `serve`. Threads may share it, and it works on after `fork`.
+    """A client of one database, from `connect` or `serve`. Threads may share it, and it works on after `fork`.
 
-    Every call goes to another gateway if one fails. Queries see the client's own writes, and never go back in time.
+    Every call goes to another gateway if one fails. Queries see every acknowledged write, unless the client is a session.
     """
 
     def __init__(self, gateways: Gateways, database: str, timeout: float | None) -> None:
@@ -81,8 +82,8 @@ class Client:
     ) -> Result:
         """Runs a query, and returns once all of its result has arrived.
 
-        `bindings` gives values to variables. `at` is a version, a time, a `timedelta` for that long ago, or "latest", which also
-        sees every acknowledged write of other clients. `parameters` are further ones of HTTP, such as `{"infer": True}`.
+        `bindings` gives values to variables. `at` is a version, a time, a `timedelta` for that long ago, "latest" or "recent".
+        `parameters` are further ones of HTTP, such as `{"infer": True}`.
 
         Raises IncompleteResultError if the result is cut off.
         """
@@ -117,6 +118,7 @@ class Client:
             accept=_result.ACCEPT,
             silence_seconds=options.silence_seconds,
             has_bindings=bool(bindings),
+            reads_recent=options.fields.get("at") == ["recent"],
         )
 
     def update(
@@ -206,14 +208,18 @@ class Client:
         After a conflict, a lost transaction or a result that was cut off, it begins again, for `retry_for` seconds, by default those
         of the client. So `work` must have no effects outside of its transaction. A commit of unknown outcome is never followed by
         another call of `work`.
+
+        Raises TypeError for an `async def` or a generator function, whose body would run only after the commit.
         """
+        if inspect.isgeneratorfunction(work):
+            raise TypeError("`work` yields, so it would run only after the commit: return a list instead")
         attempts = rounds(self._gateways.retry_for if retry_for is None else retry_for)
         next(attempts)
         cut_results = 0
         while True:
             try:
                 with self.transaction(isolation=isolation) as transaction:
-                    return work(transaction)
+                    return _finished(work(transaction))
             except (ConflictError, TransactionLostError, IncompleteResultError) as error:
                 cut_results += isinstance(error, IncompleteResultError)
                 if cut_results == _CUT_RESULTS_MAX or not next(attempts, False):
@@ -231,7 +237,7 @@ class Client:
     def session(self) -> Version | None:
         """The newest version that this client has read or written.
 
-        Assign it to another client to continue the session there. Assign None to go on after a recovery has lost that version.
+        Assign it to another client with `session=True` to continue the session there. Assign None to go on after a recovery has lost that version.
         """
         return self._gateways.session
 
@@ -256,6 +262,18 @@ class Client:
     def __repr__(self) -> str:
         urls = ", ".join(gateway.url for gateway in self._gateways.all)
         return f"<{type(self).__name__}: database {self.database} at {urls}>"
+
+
+def _finished(result: T) -> T:
+    """The result is checked, and not the function, because a lambda or a decorator may hide an `async def`."""
+    if inspect.iscoroutine(result):
+        result.close()
+    if inspect.iscoroutine(result) or inspect.isasyncgen(result):
+        raise TypeError(
+            "`work` is asynchronous, and nothing is committed: write it with a plain `def`, and call "
+            "`await asyncio.to_thread(db.transact, work)`"
+        )
+    return result
 
 
 def _key(given: object) -> str:

@@ -10,7 +10,7 @@ from urllib.parse import quote, urlsplit
 
 from ._client import Client
 from ._errors import TlsError
-from ._failover import Gateways, checked_token
+from ._failover import Gateways, checked_session, checked_token
 from ._statement import checked_timeout
 
 _DATABASE_NAME = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,127}"
@@ -25,6 +25,7 @@ def connect(
     tls_ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
     timeout: float | None = None,
     retry_for: float = 30.0,
+    session: bool = False,
 ) -> Client:
     """Returns a client for the gateways of one cluster. Nothing is sent before its first call.
 
@@ -33,6 +34,7 @@ def connect(
     `tls_ca` is a PEM file that replaces the authorities of the system, or a whole `ssl.SSLContext`.
     `timeout` shortens the time limit of queries and updates, in seconds.
     `retry_for` is the number of seconds for which a call goes on after every gateway has failed once.
+    With `session`, queries need no quorum and see the client's own writes, but may miss the newest writes of other clients.
     """
     # The token of the environment belongs to the URL of the environment, and goes to no other.
     if urls is None:
@@ -50,7 +52,8 @@ def connect(
     bases = list(dict.fromkeys(base for base, _ in parsed))
     tls = _tls_context(tls_ca) if any(base.startswith("https:") for base in bases) else None
     name = _one_database([database, *(named for _, named in parsed)])
-    return Client(Gateways(bases, token, tls, retry_for), name, checked_timeout(timeout))
+    gateways = Gateways(bases, token, tls, retry_for, checked_session(session))
+    return Client(gateways, name, checked_timeout(timeout))
 
 
 def _parse_url(url: str) -> tuple[str, str | None]:

@@ -77,6 +77,8 @@ class Request:
     key: str | None = None
     silence_seconds: float = math.inf
     has_bindings: bool = False
+    reads_recent: bool = False
+    """The request asks for the position `recent`, which has the client's own writes only together with its session."""
 
 
 class _GatewayTooOld(ProtocolError):
@@ -91,7 +93,12 @@ class Gateways:
     """The gateways of a cluster, in the order of preference. Threads may share them, and so may a child after `fork`."""
 
     def __init__(
-        self, urls: Sequence[str], token: str | Callable[[], str] | None, tls: ssl.SSLContext | None, retry_for: float
+        self,
+        urls: Sequence[str],
+        token: str | Callable[[], str] | None,
+        tls: ssl.SSLContext | None,
+        retry_for: float,
+        is_session: bool = False,
     ) -> None:
         self.all = [Gateway(url, tls) for url in urls]
         self.retry_for = retry_for
@@ -99,6 +106,7 @@ class Gateways:
         self.session_lock = threading.Lock()
         self.is_stopped = False
         """The database has ended, and another one may get its port."""
+        self._is_session = is_session
         self._token = token
         self._has_reached_any = False
         _ALIVE.add(self)
@@ -179,7 +187,8 @@ class Gateways:
         if request.key is not None:
             headers["Idempotency-Key"] = request.key
         session = self.session
-        if session is not None:
+        # A gateway reads the latest version unless it gets this header.
+        if session is not None and (self._is_session or request.reads_recent):
             headers["Beam-Session"] = str(session)
         return headers
 
@@ -305,6 +314,13 @@ def rounds(seconds: float) -> Iterator[bool]:
         time.sleep(min(remaining, pause * random.SystemRandom().uniform(0.5, 1.5)))
         pause = min(2 * pause, _LONGEST_PAUSE_SECONDS)
         yield True
+
+
+def checked_session(session: bool) -> bool:
+    """Refuses a version, which the property of the same name takes."""
+    if not isinstance(session, bool):
+        raise TypeError(f"`session` is True or False, not {session!r}: assign a version to the client's `session`")
+    return session
 
 
 def checked_token(token: str) -> str:

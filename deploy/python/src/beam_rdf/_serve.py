@@ -17,7 +17,7 @@ from pathlib import Path
 from . import _program
 from ._client import Client
 from ._errors import StartError
-from ._failover import Gateways
+from ._failover import Gateways, checked_session
 
 _POLL_SECONDS = 0.02
 # Only the end of the output says why a start has failed.
@@ -33,24 +33,26 @@ def serve(
     options: Sequence[str] = (),
     program: str | os.PathLike[str] | None = None,
     start_timeout: float = 120.0,
+    session: bool = False,
 ) -> Server:
     """Starts `beam serve` on free ports of loopback, and returns a client for it once it answers.
 
     The database is kept in `directory`, which is created if it is missing. Without one, it is temporary. It runs until `close`, the
     end of a `with` block, or the end of this process. `options` are further arguments of `beam serve`, such as `["--timeout", "5m"]`,
-    and `program` is another program than that of this package.
+    and `program` is another program than that of this package. `session` is that of `connect`.
 
     Raises StartError with the program's own message if the database does not start within `start_timeout` seconds.
     """
     if isinstance(options, str):
         raise TypeError("`options` is a list of arguments, such as ['--timeout', '5m']")
+    checked_session(session)
     try:
         process = _Process([_find(program), "serve", *_OPTIONS, *options], directory)
     except (OSError, PackageNotFoundError) as error:
         raise StartError(f"cannot start Beam: {error}") from error
 
     try:
-        return Server(process, process.await_url(start_timeout))
+        return Server(process, process.await_url(start_timeout), session)
     except BaseException:
         process.stop()
         raise
@@ -66,8 +68,8 @@ def _find(program: str | os.PathLike[str] | None) -> str:
 class Server(Client):
     """A client of a database that `serve` has started. Closing it stops the database."""
 
-    def __init__(self, process: _Process, url: str) -> None:
-        super().__init__(Gateways([url], None, None, _RETRY_SECONDS), "default", None)
+    def __init__(self, process: _Process, url: str, session: bool = False) -> None:
+        super().__init__(Gateways([url], None, None, _RETRY_SECONDS, session), "default", None)
         self.url = url
         """The URL of the gateway and its web page, for `connect` and for other programs."""
         self.directory = process.directory
