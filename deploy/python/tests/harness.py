@@ -32,6 +32,7 @@ T = TypeVar("T")
 
 BEAM = os.environ.get("BEAM") or str(Path(__file__).parents[3] / "target/debug/beam")
 PATIENCE_SECONDS = 120
+AWKWARD_TEXT = '" } ; DROP ALL # \\u0041 \\" \t\r\n\x00\x1c\x85\u2028 é 😀 ?x $y &a=b+%20 <urn:a>'
 
 
 @functools.cache
@@ -51,6 +52,17 @@ def beam(*arguments: str) -> str:
 
 def new_iri() -> beam_rdf.IRI:
     return beam_rdf.IRI(uuid.uuid4().urn)
+
+
+def new_database(url: str | None = None) -> beam_rdf.Client:
+    """A client of an empty database, for a test that looks at all facts. `url` is that of a proxy."""
+    name = database().create_database(uuid.uuid4().hex).database
+    return beam_rdf.connect(url or database().url, database=name)
+
+
+def stored(db: beam_rdf.Client | beam_rdf.Transaction) -> set[tuple[object, ...]]:
+    """All facts as they are stored, each with its graph or None."""
+    return set(map(tuple, db.query("SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }").terms()))
 
 
 def numbers(digits: int) -> str:
@@ -153,7 +165,7 @@ class Proxy:
                 proxy.seen.append(exchange)
                 self.wfile.write((proxy.faults.pop(0) if proxy.faults else proxy.usually)(exchange))
 
-            do_GET = do_POST = do_PUT = do_DELETE = serve
+            do_GET = do_POST = do_PUT = do_PATCH = do_DELETE = serve
 
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()

@@ -25,6 +25,7 @@ import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import rdflib  # type: ignore[import-not-found, unused-ignore]
 from beam_rdf import IRI, XSD, BlankNode, Literal, TripleTerm
 from harness import (
+    AWKWARD_TEXT,
     BEAM,
     Gateway,
     Proxy,
@@ -35,8 +36,6 @@ from harness import (
     passed_on,
     response,
 )
-
-AWKWARD_TEXT = '" } ; DROP ALL # \\u0041 \\" \t\r\n\x00\x1c\x85\u2028 é 😀 ?x $y &a=b+%20 <urn:a>'
 
 
 class Results(unittest.TestCase):
@@ -139,7 +138,7 @@ class Bindings(unittest.TestCase):
             (rdflib.Literal("chat", lang="fr"), Literal("chat", language="fr")),
             (rdflib.Literal(5), Literal("5", XSD + "integer")),
             (numpy.int64(5), Literal("5", XSD + "integer")),
-            (numpy.float64("nan"), Literal("NaN", XSD + "double")),
+            (numpy.float64("inf"), Literal("INF", XSD + "double")),
             (numpy.bool_(True), Literal("true", XSD + "boolean")),
             (numpy.datetime64("2020-01-01T00:00:10", "ns"), Literal("2020-01-01T00:00:10", XSD + "dateTime")),
         ]
@@ -182,7 +181,7 @@ class Bindings(unittest.TestCase):
     def test_nothing_is_sent_for_what_is_no_term(self) -> None:
         proxy = Proxy(self)
         db = beam_rdf.connect(proxy.url)
-        for value in (None, [1], rdflib.Variable("x")):
+        for value in (None, {1: 2}, rdflib.Variable("x")):
             self.assertRaises(TypeError, db.update, "DELETE WHERE { ?s ?p ?o }", {"s": value})
         for invalid in (
             IRI("urn:a> <urn:b"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import pickle
 import random
 import unittest
 from collections.abc import Callable, Iterator
@@ -13,7 +14,17 @@ from typing import Any
 
 import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import pyarrow  # type: ignore[import-not-found, import-untyped, unused-ignore]
-from beam_rdf import IRI, XSD, Literal, Result, _arrow, _columns, _terms, _vectorized
+from beam_rdf import (
+    IRI,
+    XSD,
+    BlankNode,
+    Literal,
+    Result,
+    _arrow,
+    _columns,
+    _terms,
+    _vectorized,
+)
 from beam_rdf._values import to_value
 from harness import database
 
@@ -35,6 +46,7 @@ class Types(unittest.TestCase):
             (f"{10**70}", "decimal256(76, 0)", "object", [10**70]),
             ("0.1 5 '2'^^:decimal UNDEF", "decimal128(38, 1)", "object", [Decimal("0.1"), 5, 2, None]),
             ("1e3 '-INF'^^:double '0.5'^^:float", "double", "float64", [1000, -math.inf, 0.5]),
+            ("1 2.5e0 UNDEF", "double", "Float64", [1, 2.5, None]),
             ("true '0'^^:boolean", "bool", "bool", [True, False]),
             ("true UNDEF", "bool", "boolean", [True, None]),
             (
@@ -56,7 +68,7 @@ class Types(unittest.TestCase):
                 [pandas.Timestamp("2020-01-01T00:00:00.000000001Z")],
             ),
             (r"""'a\t"b"\\n\n' '' 'NA' UNDEF""", "string", "", ['a\t"b"\\n\n', "", "NA", None]),
-            ("<urn:a> <urn:é>", "string", "", ["urn:a", "urn:é"]),
+            ("<urn:a> <urn:é>", "string", "object", ["urn:a", "urn:é"]),
             ("UNDEF", "null", "object", [None]),
         ]
         for terms, arrow_type, pandas_type, values in cases:
@@ -71,6 +83,36 @@ class Types(unittest.TestCase):
         days = column("'1500-02-03'^^:date UNDEF")
         self.assertEqual(days.to_arrow()["x"].to_pylist(), [date(1500, 2, 3), None])
         self.assertEqual(days.to_pandas()["x"].dt.year[0], 1500)
+
+    def test_decimals_can_be_floats(self) -> None:
+        cases: list[tuple[str, str, list[Any]]] = [
+            ("0.1 5 -2.50", "float64", [0.1, 5, -2.5]),
+            ("0.1 UNDEF", "Float64", [0.1, None]),
+            ("'2'^^:decimal", "float64", [2]),
+            (f"0.{'3' * 90} 1e0 {2**53 + 1}", "float64", [1 / 3, 1, 2**53]),
+            ("1 2", "int64", [1, 2]),
+        ]
+        for terms, pandas_type, values in cases:
+            with self.subTest(terms):
+                series = column(terms).to_pandas(decimals="float")["x"]
+                self.assertEqual(str(series.dtype), pandas_type)
+                self.assertEqual([None if pandas.isna(value) else value for value in series], values)
+                self.assertEqual(column(terms).to_arrow(decimals="float")["x"].to_pylist(), values)
+        self.assertEqual(list(column("0.1 'a'").to_pandas(decimals="float")["x"]), [0.1, "a"])
+        self.assertRaisesRegex(ValueError, "'float'", column("1").to_pandas, decimals=True)
+
+    def test_an_integer_that_no_double_holds_is_not_rounded(self) -> None:
+        self.assertEqual(list(column(f"{2**53 + 1} 1e0").to_pandas()["x"]), [2**53 + 1, 1.0])
+
+    def test_cells_are_bound_as_the_terms_that_they_were(self) -> None:
+        for terms in ("<urn:a> <urn:b>", "'chat'@fr 'x'@fr", "'2020'^^:gYear", "1.5 2.125", "'urn:a'"):
+            with self.subTest(terms):
+                result = column(terms)
+                frame = pickle.loads(pickle.dumps(result.to_pandas().copy()))
+                bound = database().query("SELECT (?x AS ?y) {}", {"x": frame.x[0]})
+                self.assertEqual(repr(next(bound.terms())), repr(next(result.terms())))
+        self.assertIs(type(database().query("SELECT (BNODE() AS ?x) {}").to_pandas().x[0]), BlankNode)
+        self.assertEqual(list(column("<urn:a> UNDEF").to_pandas().x.str.upper().dropna()), ["URN:A"])
 
     def test_nan_is_not_unbound(self) -> None:
         result = column("'NaN'^^:double UNDEF")
@@ -180,10 +222,12 @@ class Generated(unittest.TestCase):
         types = set()
         for result in generated(2000):
             (cells,) = _arrow.split(result._lines, 1)
-            fast = _vectorized.convert(cells)
-            if fast is not None:
-                self.assertEqual(described(fast), described(_columns.from_values(_columns.decode(cells))), cells)
-                types.add(str(fast.array.type).split("(")[0])
+            for floats in (False, True):
+                fast = _vectorized.convert(cells, floats)
+                if fast is not None:
+                    plain = _columns.from_values(_columns.decode(cells), floats)
+                    self.assertEqual(described(fast), described(plain), cells)
+                    types.add(str(fast.array.type).split("(")[0])
 
         times = {"date32[day]", "timestamp[us]", "timestamp[us, tz=UTC]"}
         self.assertEqual(types, {"int64", "decimal128", "double", "bool", "large_string", *times})

@@ -54,7 +54,8 @@ class Transactions(unittest.TestCase):
             return waiting(transaction)
 
         def yielding(transaction: beam_rdf.Transaction) -> Iterator[None]:
-            yield transaction.update(ADD_ONE, {"s": subject})
+            transaction.update(ADD_ONE, {"s": subject})
+            yield
 
         self.assertRaisesRegex(TypeError, "to_thread", database().transact, waiting)
         self.assertRaisesRegex(TypeError, "to_thread", database().transact, hiding)

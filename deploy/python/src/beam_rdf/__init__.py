@@ -8,12 +8,13 @@
 """
 
 from ._changes import Feed
-from ._client import Client, Loaded, Updated
+from ._client import Client, Inserted, Loaded, Patched, Updated
 from ._connect import connect
 from ._errors import (
     AccessError,
     BeamError,
     ConflictError,
+    DatabaseExistsError,
     IncompleteResultError,
     LimitError,
     NotFoundError,
@@ -36,29 +37,34 @@ from ._program import program
 from ._reading import Findings
 from ._result import Result, Row
 from ._serve import Server, serve
-from ._terms import IRI, XSD, BlankNode, Literal, Term, TripleTerm
+from ._terms import IRI, XSD, BlankNode, Literal, Term, Text, TripleTerm
 from ._transaction import Transaction
 from ._version import Version
+from ._warnings import BeamWarning
 
 __all__ = [
     "IRI",
     "XSD",
     "AccessError",
     "BeamError",
+    "BeamWarning",
     "BlankNode",
     "Change",
     "Client",
     "ConflictError",
+    "DatabaseExistsError",
     "Fact",
     "Feed",
     "Findings",
     "IncompleteResultError",
+    "Inserted",
     "LimitError",
     "Literal",
     "Loaded",
     "NotFoundError",
     "OutcomeUnknownError",
     "ParseError",
+    "Patched",
     "ProtocolError",
     "RequestError",
     "Result",
@@ -67,6 +73,7 @@ __all__ = [
     "ServerError",
     "StartError",
     "Term",
+    "Text",
     "TimeLimitError",
     "TlsError",
     "Transaction",

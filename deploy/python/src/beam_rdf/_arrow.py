@@ -16,7 +16,7 @@ from ._errors import ProtocolError
 _STRING_BYTES_MAX = 2**31 - 1
 
 
-def table(variables: Sequence[str], lines: bytes) -> Any:
+def table(variables: Sequence[str], lines: bytes, floats: bool) -> Any:
     """Converts lines of TSV. A column that no single type can hold has its terms in the syntax of N-Triples."""
     if not variables:
         return pa.table({"row": pa.nulls(lines.count(b"\n"))}).select([])
@@ -24,7 +24,8 @@ def table(variables: Sequence[str], lines: bytes) -> Any:
     fields = []
     arrays = []
     for name, cells in zip(variables, split(lines, len(variables))):
-        column = _vectorized.convert(cells) or _columns.from_values(_columns.decode(cells)) or _as_terms(cells)
+        column = _vectorized.convert(cells, floats) or _columns.from_values(_columns.decode(cells), floats)
+        column = column or _as_terms(cells)
         array = column.array
         if pa.types.is_large_string(array.type) and array.nbytes <= _STRING_BYTES_MAX:
             array = array.cast(pa.string())

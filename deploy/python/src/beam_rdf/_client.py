@@ -7,23 +7,39 @@ import json
 import numbers
 import re
 import uuid
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import _notice, _result, _statement, _terms, _upload, _version
+from . import (
+    _databases,
+    _documents,
+    _notice,
+    _quads,
+    _replacement,
+    _result,
+    _statement,
+    _terms,
+    _upload,
+    _version,
+)
+from ._bindings import Bindings
 from ._changes import Feed
 from ._errors import (
     ConflictError,
+    DatabaseExistsError,
     IncompleteResultError,
+    NotFoundError,
     ProtocolError,
     TransactionLostError,
 )
 from ._failover import Gateways, Kind, Request, rounds
-from ._gateway import Response
+from ._gateway import Body, Response
+from ._patch import Change
+from ._quads import Iris, Layout, Predicates, Rows
 from ._reading import BlankNodes, Contexts, Findings, OddTerms, Reading
 from ._result import Result, Row
-from ._statement import At, Bindings, Options, Parameters
+from ._statement import At, Options, Parameters, Statement
 from ._transaction import Isolation, Service, Transaction
 from ._version import Version
 
@@ -59,6 +75,24 @@ class Loaded:
     findings: Findings = field(default=Findings(), compare=False)
 
 
+@dataclass(frozen=True)
+class Inserted:
+    """Committed rows. `facts` counts all that the rows stand for, also those that the database had already."""
+
+    version: Version
+    facts: int
+
+
+@dataclass(frozen=True)
+class Patched:
+    """A committed patch, with the numbers of its `A` and `D` rows."""
+
+    version: Version
+    inserts: int
+    deletes: int
+    findings: Findings = field(default=Findings(), compare=False)
+
+
 class Client:
     """A client of one database, from `connect` or `serve`. Threads may share it, and it works on after `fork`.
 
@@ -82,12 +116,13 @@ class Client:
     ) -> Result:
         """Runs a query, and returns once all of its result has arrived.
 
-        `bindings` gives values to variables. `at` is a version, a time, a `timedelta` for that long ago, "latest" or "recent".
+        `bindings` gives a value or a list of values to each of some variables, or is a data frame with a column for each.
+        `at` is a version, a time, a `timedelta` for that long ago, "latest" or "recent".
         `parameters` are further ones of HTTP, such as `{"infer": True}`.
 
         Raises IncompleteResultError if the result is cut off.
         """
-        return self._gateways.call(self._query(text, bindings, at, timeout, parameters), _result.read)
+        return self._query(Statement.of("query", text, bindings), at, timeout, parameters, _result.read)
 
     def stream(
         self,
@@ -102,24 +137,31 @@ class Client:
 
         If the result is cut off, the loop raises IncompleteResultError after the rows that have arrived.
         """
-        request = self._query(text, bindings, at, timeout, parameters)
-        return _result.stream(self._gateways.call(request, lambda response: response))
+        statement = Statement.of("query", text, bindings)
+        return _result.stream(self._query(statement, at, timeout, parameters, lambda response: response))
 
     def _query(
-        self, text: str, bindings: Bindings | None, at: At | None, timeout: float | None, parameters: Parameters | None
-    ) -> Request:
+        self,
+        statement: Statement,
+        at: At | None,
+        timeout: float | None,
+        parameters: Parameters | None,
+        read: Callable[[Response], T],
+    ) -> T:
         position = {} if at is None else {"at": _statement.at_text(at)}
         options = Options.of({**(parameters or {}), **position}, timeout, self._timeout)
-        return Request(
+        request = Request(
             Kind.READ,
             "POST",
             f"{self._root}/sparql",
-            body=_statement.form("query", text, bindings, options),
+            body=statement.form(options),
             accept=_result.ACCEPT,
             silence_seconds=options.silence_seconds,
-            has_bindings=bool(bindings),
+            has_bindings=bool(statement.terms),
             reads_recent=options.fields.get("at") == ["recent"],
         )
+        with statement.expansion.locating_errors():
+            return self._gateways.call(request, read)
 
     def update(
         self,
@@ -133,19 +175,23 @@ class Client:
         """Runs an update as one transaction, and applies it once however often it has to be sent.
 
         `key` is the idempotency key, by default a new one. Raises OutcomeUnknownError if no gateway can tell whether it is committed.
+
+        A binding whose variable the update lacks is a BeamWarning, and a ValueError if an unbound variable has nearly its name.
         """
+        statement = Statement.of("update", text, bindings)
         options = Options.of(parameters, timeout, self._timeout)
         request = Request(
             Kind.WRITE,
             "POST",
             f"{self._root}/sparql",
             headers=_WITH_COUNTS,
-            body=_statement.form("update", text, bindings, options),
+            body=statement.form(options),
             key=_key(key),
             silence_seconds=options.silence_seconds,
-            has_bindings=bool(bindings),
+            has_bindings=bool(statement.terms),
         )
-        return self._gateways.call(request, _read_updated)
+        with statement.expansion.locating_errors():
+            return self._gateways.call(request, _read_updated)
 
     def load(
         self,
@@ -179,17 +225,82 @@ class Client:
             target = ("default" if replace else "dataset", "")
         with _upload.opened(file, data, format, contexts) as upload:
             names = [("file", upload.name)] if upload.name else []
-            request = Request(
-                Kind.WRITE,
-                "PUT" if replace else "POST",
-                f"{self._root}/store",
-                parameters=[target, *names, *upload.parameters("context"), *reading.parameters()],
-                headers=_WITH_COUNTS,
-                body=upload.body,
-                key=_key(key),
-            )
-            version, report = self._gateways.call(request, _read_report)
+            parameters = [target, *names, *upload.parameters("context"), *reading.parameters()]
+            version, report = self._store("PUT" if replace else "POST", parameters, upload.body, key)
         return Loaded(version, report.get("facts", 0), tuple(report.get("ignored_keys", ())), Findings.of(report))
+
+    def insert(
+        self,
+        rows: Rows,
+        subject: Hashable | None = None,
+        predicates: Predicates | None = None,
+        *,
+        graph: str | None = None,
+        rdf_type: str | None = None,
+        iris: Iris = (),
+        languages: Mapping[Any, str] | None = None,
+        datatypes: Mapping[Any, str] | None = None,
+        replace: bool = False,
+        key: str | int | uuid.UUID | None = None,
+    ) -> Inserted:
+        """Adds a data frame, a table of Arrow, a result, or a list of dicts or tuples, as one transaction.
+
+        `subject` names the column of the subjects. `predicates` is a namespace for the names of all other columns, or a dict with
+        the predicate of each column to write. A missing value makes no fact. Without `subject`, each row is a triple or a quad.
+
+        `iris` lists the columns whose texts are IRIs, or maps them to a prefix. `languages` and `datatypes` map columns to theirs.
+        `rdf_type` is a class for all subjects. `replace` deletes the old values of these subjects and predicates in the graph,
+        also where the new value is missing. `key` and the errors are those of `update`.
+        """
+        batches = _quads.batches(rows, Layout(subject, predicates, graph, rdf_type, iris, languages, datatypes))
+        if replace:
+            update, facts = _replacement.Replacement().as_one_update(batches)
+            updated = self.update(update.text, update.bindings, key=key, parameters=_replacement.PARAMETERS)
+            return Inserted(updated.version, facts)
+        with _documents.document() as document:
+            facts = document.add(batches)
+            version, _ = self._store("POST", [("dataset", ""), ("blank-nodes", "keep")], document.body(), key)
+        return Inserted(version, facts)
+
+    def patch(
+        self,
+        source: _upload.Source | Change | None = None,
+        graph: str | None = None,
+        *,
+        data: str | bytes | None = None,
+        deleted: Rows | None = None,
+        inserted: Rows | None = None,
+        odd_terms: OddTerms = "refuse",
+        key: str | int | uuid.UUID | None = None,
+    ) -> Patched:
+        """Deletes and inserts facts as one transaction. Blank nodes are those of the database.
+
+        `source` is a file of RDF Patch or a `Change` of a feed, and `data` is the text of a patch. Or give `deleted` and `inserted`,
+        whose rows are triples or quads, and are applied in that order. With `graph`, facts without a graph are in that one, and
+        others are refused. `key` and the errors are those of `update`.
+        """
+        has_facts = deleted is not None or inserted is not None
+        if [source is not None, data is not None, has_facts].count(True) != 1:
+            raise TypeError("give one of these: a file or a Change, `data`, or `deleted` and `inserted`")
+        parameters = [] if graph is None else [("graph", _terms.checked_iri(graph))]
+        if odd_terms != "refuse":
+            parameters.append(("odd-terms", odd_terms))
+
+        if isinstance(source, Change):
+            opened = _documents.patch(source.deleted, source.inserted, graph)
+        elif has_facts:
+            opened = _documents.patch(deleted, inserted, graph)
+        else:
+            opened = _upload.as_it_is(source, data, _documents.PATCH)
+        with opened as body:
+            version, report = self._store("PATCH", parameters, body, key)
+        return Patched(version, report["inserts"], report["deletes"], Findings.of(report))
+
+    def _store(
+        self, method: str, parameters: list[tuple[str, str]], body: Body, key: object
+    ) -> tuple[Version, dict[str, Any]]:
+        request = Request(Kind.WRITE, method, f"{self._root}/store", parameters, _WITH_COUNTS, body, key=_key(key))
+        return self._gateways.call(request, _read_report)
 
     def transaction(self, *, isolation: Isolation | None = None) -> Transaction:
         """Begins a transaction. A `with` block commits it at its end, and rolls it back on an exception.
@@ -232,6 +343,37 @@ class Client:
         now. Unless `follow` is set, it ends when it has caught up.
         """
         return Feed(self._gateways, f"{self._root}/changes", after, graph, follow)
+
+    def databases(self) -> list[str]:
+        """Returns the sorted names of the databases that the token may use."""
+        return _databases.names(self._gateways)
+
+    def with_database(self, name: str) -> Client:
+        """Returns a client for another database, which shares the connections and the options of this one. Nothing is sent."""
+        return Client(self._gateways, _databases.checked_name(name), self._timeout)
+
+    def create_database(self, name: str, *, exist_ok: bool = False) -> Client:
+        """Creates an empty database, and returns a client for it. It needs an admin of all databases.
+
+        Raises DatabaseExistsError unless `exist_ok` is set, and OutcomeUnknownError if the answer is lost.
+        """
+        try:
+            _databases.create(self._gateways, name)
+        except DatabaseExistsError:
+            if not exist_ok:
+                raise
+        return self.with_database(name)
+
+    def drop_database(self, name: str, *, missing_ok: bool = False) -> None:
+        """Drops a database with all its facts. It needs an admin of all databases.
+
+        Raises NotFoundError unless `missing_ok` is set, and OutcomeUnknownError if the answer is lost.
+        """
+        try:
+            _databases.drop(self._gateways, name)
+        except NotFoundError as error:
+            if not missing_ok or error.code != "no_database":
+                raise
 
     @property
     def session(self) -> Version | None:

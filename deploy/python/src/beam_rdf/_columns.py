@@ -22,6 +22,7 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _MICROSECOND = timedelta(microseconds=1)
 _NANOSECONDS = re.compile(r"(.*\.[0-9]{6})([0-9]{1,3})0*([-+Z].*)?")
 _INT64 = range(-(2**63), 2**63)
+_EXACT_IN_DOUBLE = 2**53
 
 _SIMPLE_TYPES = {
     bool: pa.bool_(),
@@ -41,6 +42,8 @@ class Column:
 
 
 RESOURCES = {"rdf": "resource"}
+# Floats that were decimals, and that are inserted as decimals again.
+DECIMALS = {"rdf": "decimal"}
 
 
 def literal_metadata(literal: Literal) -> dict[str, str]:
@@ -57,14 +60,18 @@ def decode(cells: Any) -> list[Any]:
     return [values.get(text) for text in texts]
 
 
-def from_values(values: Sequence[Any]) -> Column | None:
-    """Returns None if no single type holds all values."""
+def from_values(values: Sequence[Any], floats: bool = False) -> Column | None:
+    """Returns None if no single type holds all values. With `floats`, decimals are rounded to floats."""
     present = [value for value in values if value is not None]
     types = set(map(type, present))
     if not types:
         return Column(pa.nulls(len(values)))
     if types <= {IRI, BlankNode}:
         return Column(pa.array(values, pa.large_string()), RESOURCES)
+    if floats and types & {float, Decimal} and types <= {int, float, Decimal}:
+        return Column(_doubles(values), {} if float in types else DECIMALS)
+    if types == {int, float} and all(abs(value) <= _EXACT_IN_DOUBLE for value in present if type(value) is int):
+        return Column(_doubles(values))
     if types <= {int, Decimal}:
         return _exact_numbers(values, present, types)
     if types <= {datetime, Literal} and (timestamps := _timestamps(values)) is not None:
@@ -83,6 +90,11 @@ def from_values(values: Sequence[Any]) -> Column | None:
         texts = [None if value is None else value.text for value in values]
         return Column(pa.array(texts, pa.large_string()), literal_metadata(present[0]))
     return None
+
+
+def _doubles(numbers: Sequence[Any]) -> Any:
+    # `float` refuses a huge integer, and turns a huge decimal into infinity.
+    return pa.array([None if number is None else float(Decimal(number)) for number in numbers], pa.float64())
 
 
 def _exact_numbers(values: Sequence[Any], present: list[Any], types: set[type]) -> Column | None:

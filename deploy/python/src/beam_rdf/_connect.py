@@ -8,13 +8,13 @@ import ssl
 from collections.abc import Callable, Sequence
 from urllib.parse import quote, urlsplit
 
+from . import _databases
 from ._client import Client
 from ._errors import TlsError
 from ._failover import Gateways, checked_session, checked_token
 from ._statement import checked_timeout
 
-_DATABASE_NAME = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,127}"
-_PATH = re.compile(rf"(?P<prefix>.*?)(/db/(?P<database>{_DATABASE_NAME}))?(/sparql)?/*")
+_PATH = re.compile(rf"(?P<prefix>.*?)(/db/(?P<database>{_databases.NAME}))?(/sparql)?/*")
 
 
 def connect(
@@ -73,9 +73,7 @@ def _one_database(names: list[str | None]) -> str:
     given = sorted({name for name in names if name is not None}) or ["default"]
     if len(given) > 1:
         raise ValueError(f"the arguments name several databases: {', '.join(given)}")
-    if not re.fullmatch(_DATABASE_NAME, given[0]):
-        raise ValueError(f"{given[0]!r} is not the name of a database: use up to 128 letters, digits, `_`, `.` and `-`")
-    return given[0]
+    return _databases.checked_name(given[0])
 
 
 def _tls_context(tls_ca: str | os.PathLike[str] | ssl.SSLContext | None) -> ssl.SSLContext:

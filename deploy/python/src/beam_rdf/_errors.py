@@ -41,6 +41,10 @@ class LimitError(RequestError):
     """The request is too large, needs too much memory, or finds a quota or the disks full."""
 
 
+class DatabaseExistsError(RequestError):
+    """The name of a new database is in use."""
+
+
 class AccessError(BeamError):
     """The token is missing or wrong, or lacks the right."""
 
@@ -93,7 +97,7 @@ class OutcomeUnknownError(BeamError):
     """The write may or may not be committed."""
 
     key: str | None = None
-    """The same call with this `key` applies the write at most once. A transaction has none."""
+    """The same call with this `key` applies the write at most once. A commit, and a change of the list of databases, have none."""
 
 
 class StartError(BeamError):
@@ -103,6 +107,7 @@ class StartError(BeamError):
 _BY_CODE: dict[str, type[BeamError]] = {
     "ahead": VersionError,
     "wrong_epoch": VersionError,
+    "database_exists": DatabaseExistsError,
     "violation": ViolationError,
     "no_transaction": TransactionLostError,
     "deadline": TimeLimitError,

@@ -61,6 +61,8 @@ class Kind(enum.Enum):
     """A write within a transaction, which would be applied twice. It is never sent again."""
     COMMIT = enum.auto()
     """The transaction's id keeps it from being applied twice."""
+    CATALOG = enum.auto()
+    """It creates or drops a database, and takes no key. It is not sent again, because the name may have a new database by then."""
 
 
 @dataclass(frozen=True)
@@ -219,8 +221,11 @@ class _Attempts:
         """Raises the error of the call, unless another attempt may succeed."""
         self._failures.pop(gateway.url, None)
         self._failures[gateway.url] = failure
-        if self._kind in (Kind.WRITE, Kind.COMMIT) and _may_be_applied(failure):
+        if self._kind in (Kind.WRITE, Kind.COMMIT, Kind.CATALOG) and _may_be_applied(failure):
             self.doubt = self.doubt or failure
+        if self._kind is Kind.CATALOG and self.doubt is not None:
+            gateway.failed_at = time.monotonic()
+            raise failure
 
         if isinstance(failure, BeamError) and not isinstance(failure, (UnavailableError, *_LASTING)):
             raise failure
@@ -291,7 +296,9 @@ def settles_outcome(kind: Kind, error: Exception) -> bool:
 
 def _outcome_unknown(request: Request, doubt: Exception, last: Exception) -> OutcomeUnknownError:
     advice = f"Repeat the call with key={request.key!r}, and it is applied at most once"
-    if request.key is None:
+    if request.kind is Kind.CATALOG:
+        advice = "Call `databases` to find out"
+    elif request.key is None:
         advice = "Call `commit` again, or read what the transaction would have written"
     reasons = str(last) if str(doubt) in str(last) else f"{doubt}; then: {last}"
     error = OutcomeUnknownError(f"the write may or may not be committed: {reasons}. {advice}")

@@ -7,7 +7,7 @@ import itertools
 import re
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal, get_args
 
 from . import _terms, _version
 from ._errors import IncompleteResultError, ProtocolError
@@ -19,6 +19,8 @@ from ._version import Version
 if TYPE_CHECKING:
     import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
     import pyarrow  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
+Decimals = Literal["exact", "float"]
 
 _TABLE = "text/tab-separated-values"
 _TRIPLES = "application/n-triples"
@@ -88,22 +90,34 @@ class Result:
             raise ValueError(f"the result has {len(self)} rows and {len(self.variables)} columns, not one of each")
         return next(iter(self))[0]
 
-    def to_arrow(self) -> pyarrow.Table:
-        """Returns a table whose columns have the types of their values. It needs the extra `arrow`."""
+    def to_arrow(self, *, decimals: Decimals = "exact") -> pyarrow.Table:
+        """Returns a table whose columns have the types of their values. It needs the extra `arrow`.
+
+        With `decimals="float"`, each decimal becomes the nearest float.
+        """
         _require("arrow", "pyarrow")
         from . import _arrow
 
-        return _arrow.table(self.variables, self._lines)
+        return _arrow.table(self.variables, self._lines, _wants_floats(decimals))
 
-    def to_pandas(self) -> pandas.DataFrame:
-        """Returns a data frame whose columns have the types of their values. It needs the extra `pandas`."""
+    def to_pandas(self, *, decimals: Decimals = "exact") -> pandas.DataFrame:
+        """Returns a data frame whose columns have the types of their values. It needs the extra `pandas`.
+
+        With `decimals="float"`, each decimal becomes the nearest float.
+        """
         _require("pandas", "pandas", "pyarrow")
         from . import _pandas
 
-        return _pandas.frame(self.variables, self._lines)
+        return _pandas.frame(self.variables, self._lines, _wants_floats(decimals))
 
     def _each_line(self) -> Iterator[bytes]:
         return (line[:-1] for line in io.BytesIO(self._lines))
+
+
+def _wants_floats(decimals: Decimals) -> bool:
+    if decimals not in get_args(Decimals):
+        raise ValueError(f"`decimals` is 'exact' or 'float', not {decimals!r}")
+    return decimals == "float"
 
 
 def _require(extra: str, *packages: str) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import numbers
-import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -13,16 +12,15 @@ from decimal import Decimal
 from typing import Any, Union
 from urllib.parse import urlencode
 
-from . import _terms
+from . import _bindings
+from ._bindings import Bindings
+from ._expansion import Expansion
 from ._gateway import Body
-from ._values import to_term
 from ._version import Version
 
-Bindings = Mapping[Any, object]
 Parameters = Mapping[str, Union[str, bool, float, Version, Sequence[str]]]
 At = Union[Version, str, int, datetime, timedelta]
 
-_VARIABLE = re.compile(r"[?$]?([\w\u00b7\u0300-\u036f\u203f\u2040]+)")
 # The gateway's own error for a time limit says more than the client's, so it gets this long to arrive.
 _GRACE_SECONDS = 2.0
 # A transaction would obey these parameters, and `/sparql` would ignore them.
@@ -83,30 +81,33 @@ def _text(name: str, value: object) -> str:
     return str(value)
 
 
-def form(operation: str, text: str, bindings: Bindings | None, options: Options) -> Body:
-    """Encodes a `query` or an `update`. Bound values travel beside the text, and never become a part of it."""
-    if not isinstance(text, str):
-        raise TypeError(f"the {operation} must be a str, not {type(text).__name__}")
-    if operation == "update" and "at" in options.fields:
-        raise ValueError("an update changes the present, so it takes no `at`")
+@dataclass(frozen=True)
+class Statement:
+    """A `query` or an `update` with its bindings. Single values travel beside the text, and many become VALUES in it."""
 
-    fields = [(operation, text.removeprefix("\ufeff"))]
-    fields += [(name, value) for name, values in options.fields.items() for value in values]
-    fields += [_binding(name, value) for name, value in (bindings or {}).items()]
-    if options.timeout is not None:
-        fields.append(("timeout", f"{options.timeout:f}"))
-    return Body.of("application/x-www-form-urlencoded", urlencode(fields).encode())
+    operation: str
+    expansion: Expansion
+    terms: Mapping[str, str]
 
+    @staticmethod
+    def of(operation: str, text: str, bindings: Bindings | None) -> Statement:
+        if not isinstance(text, str):
+            raise TypeError(f"the {operation} must be a str, not {type(text).__name__}")
+        text = text.removeprefix("\ufeff")
+        bound = _bindings.bind(operation, text, bindings)
+        return Statement(operation, Expansion(text, bound.tables), bound.terms)
 
-def _binding(name: str, value: object) -> tuple[str, str]:
-    variable = _VARIABLE.fullmatch(name) if isinstance(name, str) else None
-    if variable is None:
-        raise ValueError(f"{name!r} is not the name of a variable")
-    if value is None:
-        raise TypeError(
-            f"?{variable[1]} is bound to None. An unbound variable matches everything: leave it out if you mean that"
-        )
-    return "$" + variable[1], _terms.write(to_term(value))
+    def form(self, options: Options) -> Body:
+        """Encodes the statement as the body of a request."""
+        if self.operation == "update" and "at" in options.fields:
+            raise ValueError("an update changes the present, so it takes no `at`")
+
+        fields = [(self.operation, self.expansion.text)]
+        fields += [(name, value) for name, values in options.fields.items() for value in values]
+        fields += [(f"${name}", term) for name, term in self.terms.items()]
+        if options.timeout is not None:
+            fields.append(("timeout", f"{options.timeout:f}"))
+        return Body.of("application/x-www-form-urlencoded", urlencode(fields).encode())
 
 
 def checked_timeout(seconds: float | None) -> float | None:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import functools
 import re
 from dataclasses import dataclass
-from typing import Union
+from typing import TYPE_CHECKING, Union
 
 from ._errors import ProtocolError
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
 
 XSD = "http://www.w3.org/2001/XMLSchema#"
 RDF = "http://www.w3.org/1999/02/22-rdf-syntax-ns#"
@@ -28,6 +32,28 @@ class BlankNode(str):
 
     def __repr__(self) -> str:
         return f"BlankNode({super().__repr__()})"
+
+
+class Text(str):
+    """A cell of a data frame: the text of a literal, which keeps its language or datatype when it is bound or inserted."""
+
+    __slots__ = ("datatype", "language")
+    datatype: str
+    language: str | None
+
+    def __new__(cls, text: str, datatype: str = XSD + "string", language: str | None = None) -> Self:
+        self = super().__new__(cls, text)
+        self.datatype = datatype
+        self.language = language
+        return self
+
+    def __reduce__(self) -> tuple[type[Text], tuple[str, str, str | None]]:
+        return type(self), (str(self), self.datatype, self.language)
+
+    @property
+    def literal(self) -> Literal:
+        """The term that this text stands for."""
+        return Literal(str(self), self.datatype, self.language)
 
 
 @dataclass(frozen=True)
@@ -83,10 +109,11 @@ _TOKEN = re.compile(
 _TRIPLE_END = re.compile(r"[ \t]*\)>>")
 _ESCAPE = re.compile(r"\\(?:u([0-9A-Fa-f]{4})|U([0-9A-Fa-f]{8})|(.))")
 _ESCAPED = {"t": "\t", "b": "\b", "n": "\n", "r": "\r", "f": "\f"}
-_ESCAPES = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"})
 
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
+_WRITTEN_PART = re.compile(r'<[^<> ]*>|"[^"\\]*(?:\\.[^"\\]*)*"|_:[^ ]+')
 _STORED_LABEL = re.compile(r"\w([-.\w]*[-\w])?", re.ASCII)
-_VALID_IRI = re.compile(r'[A-Za-z][-+.A-Za-z0-9]*:[^\x00-\x20<>"{}|^`\\]*')
+_VALID_IRI = re.compile(r'[A-Za-z][-+.A-Za-z0-9]*:[^\x00-\x20<>"{}|^`\\\ud800-\udfff]*')
 _VALID_BLANK_NODE = re.compile(r'_:[^\x00-\x20<>"()\\]+')
 _VALID_LANGUAGE = re.compile(r"[a-z]+(-[a-z0-9]+)*(--(ltr|rtl))?")
 
@@ -157,11 +184,30 @@ def write(term: Term) -> str:
     if not isinstance(term, Literal):
         raise TypeError(f"{term!r} is not an IRI, a BlankNode, a Literal or a TripleTerm")
 
-    quoted = '"' + term.text.translate(_ESCAPES) + '"'
-    if term.language is not None:
-        return f"{quoted}@{_checked(term.language, _VALID_LANGUAGE, 'a language tag')}"
-    datatype = IRI(term.datatype)
-    return quoted if datatype == XSD + "string" else f"{quoted}^^{write(datatype)}"
+    return quoted(term.text) + suffix(term.datatype, term.language)
+
+
+def quoted(text: str) -> str:
+    """Returns a text as a string of N-Triples. `str.translate` would take several times as long."""
+    if not text.isascii() and _SURROGATE.search(text):
+        raise ValueError(f"{text[:80]!r} has half of a surrogate pair, so it is no Unicode: decode its source again")
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    return '"' + escaped.replace("\n", "\\n").replace("\r", "\\r").replace("\t", "\\t") + '"'
+
+
+@functools.lru_cache(256)
+def suffix(datatype: str, language: str | None) -> str:
+    """Returns what follows the string of a literal."""
+    if language is not None:
+        return "@" + _checked(language.lower(), _VALID_LANGUAGE, "a language tag")
+    return "" if datatype == XSD + "string" else f"^^<{checked_iri(datatype)}>"
+
+
+def blank_nodes(written: str) -> list[re.Match[str]]:
+    """Finds the blank nodes of a term that `write` has returned."""
+    if not written.startswith(("_:", "<<(")):
+        return []
+    return [part for part in _WRITTEN_PART.finditer(written) if part[0].startswith("_:")]
 
 
 def checked_iri(text: str) -> str:

@@ -8,11 +8,21 @@ import enum
 import json
 import os
 import threading
-from collections.abc import Iterator
-from typing import TYPE_CHECKING, Literal, get_args
+from collections.abc import Hashable, Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Literal, get_args
 from urllib.parse import urljoin, urlsplit
 
-from . import _notice, _result, _statement, _terms, _upload, _version
+from . import (
+    _documents,
+    _notice,
+    _quads,
+    _replacement,
+    _result,
+    _terms,
+    _upload,
+    _version,
+)
+from ._bindings import Bindings
 from ._errors import (
     BeamError,
     OutcomeUnknownError,
@@ -22,15 +32,21 @@ from ._errors import (
 )
 from ._failover import Gateways, Kind, Request, settles_outcome
 from ._gateway import Body, Response
+from ._patch import Change
+from ._quads import Batch, Iris, Layout, Predicates, Rows
 from ._reading import BlankNodes, Contexts, Findings, OddTerms, Reading
 from ._result import Result
-from ._statement import Bindings, Options, Parameters
+from ._statement import Options, Parameters, Statement
 from ._version import Version
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
 _DESCRIPTION = "http://www.w3.org/ns/sparql-service-description#"
+# In the facts of a step, the protocol takes these IRIs for the default graph, and for any term.
+_NIL = "<http://rdf4j.org/schema/rdf4j#nil>"
+_OLD_NIL = "<http://www.openrdf.org/schema/sesame#nil>"
+_WILDCARD = "<http://www.openrdf.org/schema/sesame#wildcard>"
 
 Isolation = Literal["serializable", "snapshot", "read-committed"]
 
@@ -106,8 +122,9 @@ class Transaction:
         parameters: Parameters | None = None,
     ) -> Result:
         """As `Client.query`, on the data as this transaction has changed it."""
-        request = self._sparql(Kind.READ, "query", text, bindings, timeout, parameters)
-        with self._turn():
+        statement = Statement.of("query", text, bindings)
+        request = self._sparql(Kind.READ, statement, timeout, parameters)
+        with self._turn(), statement.expansion.locating_errors():
             self._require_open()
             return self._gateways.call(dataclasses.replace(request, accept=_result.ACCEPT), _result.read)
 
@@ -121,7 +138,11 @@ class Transaction:
     ) -> None:
         """Adds the changes of an update. A notice of the gateway is logged as a warning."""
         with self._step():
-            self._gateways.call(self._sparql(Kind.STEP, "update", text, bindings, timeout, parameters), _read_notice)
+            self._update(Statement.of("update", text, bindings), timeout, parameters)
+
+    def _update(self, statement: Statement, timeout: float | None, parameters: Parameters | None) -> None:
+        with statement.expansion.locating_errors():
+            self._gateways.call(self._sparql(Kind.STEP, statement, timeout, parameters), _read_notice)
 
     def load(
         self,
@@ -149,6 +170,56 @@ class Transaction:
             target += upload.parameters("jsonld-context") + reading.parameters()
             report = self._gateways.call(self._action(Kind.STEP, "ADD", upload.body, target), Response.read)
         return Findings.of(json.loads(report or "{}"))
+
+    def insert(
+        self,
+        rows: Rows,
+        subject: Hashable | None = None,
+        predicates: Predicates | None = None,
+        *,
+        graph: str | None = None,
+        rdf_type: str | None = None,
+        iris: Iris = (),
+        languages: Mapping[Any, str] | None = None,
+        datatypes: Mapping[Any, str] | None = None,
+        replace: bool = False,
+    ) -> int:
+        """Adds rows, with the arguments of `Client.insert`, and returns the number of their facts."""
+        with self._step(), _documents.document() as document:
+            batches = _quads.batches(rows, Layout(subject, predicates, graph, rdf_type, iris, languages, datatypes))
+            replacement = _replacement.Replacement()
+            facts = document.add(_for_step(replacement.noting(batches) if replace else batches))
+            for update in replacement.deletions():
+                self._update(Statement.of("update", update.text, update.bindings), None, _replacement.PARAMETERS)
+            self._edit("ADD", document.body())
+        return facts
+
+    def patch(
+        self,
+        source: Change | None = None,
+        graph: str | None = None,
+        *,
+        deleted: Rows | None = None,
+        inserted: Rows | None = None,
+    ) -> None:
+        """Deletes and then inserts facts, with the arguments of `Client.patch`. The protocol takes no text of a patch here."""
+        with self._step(), _documents.document() as deletes, _documents.document() as inserts:
+            has_facts = deleted is not None or inserted is not None
+            if isinstance(source, Change) and not has_facts:
+                deleted = source.deleted
+                inserted = source.inserted
+            elif source is not None or not has_facts:
+                raise TypeError(
+                    "a transaction takes a Change, or `deleted` and `inserted`: apply a file with the client"
+                )
+            deletes.add(_for_step(_quads.facts(deleted, graph)))
+            inserts.add(_for_step(_quads.facts(inserted, graph)))
+            self._edit("DELETE", deletes.body())
+            self._edit("ADD", inserts.body())
+
+    def _edit(self, action: str, facts: Body) -> None:
+        if facts.length:
+            self._gateways.call(self._action(Kind.STEP, action, facts, [("preserveNodeId", "true")]), Response.read)
 
     def keep_alive(self) -> None:
         """Keeps the transaction open for another 60 s."""
@@ -233,13 +304,7 @@ class Transaction:
             self._gateways.call(Request(Kind.CONTROL, "DELETE", self._path), Response.read, retry_for=0)
 
     def _sparql(
-        self,
-        kind: Kind,
-        operation: str,
-        text: str,
-        bindings: Bindings | None,
-        timeout: float | None,
-        parameters: Parameters | None,
+        self, kind: Kind, statement: Statement, timeout: float | None, parameters: Parameters | None
     ) -> Request:
         options = Options.of(parameters, timeout, self._timeout)
         fields = {**self._defaults, **options.fields}
@@ -249,13 +314,25 @@ class Transaction:
         if "infer" in fields:
             fields["reasoning"] = fields.pop("infer")
 
-        body = _statement.form(operation, text, bindings, Options(fields, options.timeout))
-        return dataclasses.replace(self._action(kind, operation.upper(), body), silence_seconds=options.silence_seconds)
+        request = self._action(kind, statement.operation.upper(), statement.form(Options(fields, options.timeout)))
+        return dataclasses.replace(request, silence_seconds=options.silence_seconds)
 
     def _action(
         self, kind: Kind, action: str, body: Body | None = None, parameters: list[tuple[str, str]] | None = None
     ) -> Request:
         return Request(kind, "PUT", self._path, parameters=[("action", action), *(parameters or [])], body=body)
+
+
+def _for_step(batches: Iterable[Batch]) -> Iterator[Batch]:
+    """Names the default graph, because a fact without a graph would be deleted from all graphs."""
+    for batch in batches:
+        quads = list(batch.quads)
+        if any(_WILDCARD in quad or quad[3] in (_NIL, _OLD_NIL) for quad in quads):
+            raise ValueError(
+                "a transaction gives another meaning to sesame:wildcard, and to the graphs rdf4j:nil and sesame:nil: "
+                "write such a fact with the client"
+            )
+        yield Batch([(s, p, o, g or _NIL) for s, p, o, g in quads])
 
 
 def _read_name(response: Response) -> str:

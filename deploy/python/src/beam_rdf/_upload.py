@@ -99,13 +99,20 @@ def opened(
         yield Upload(_form.body(copies + parts), None, short_format, named)
         return
 
-    with _one_file(source, data, format, allowed) as (part, format):
-        if copies or (part.name and format is None):
+    with _one_file(source, data, format, allowed) as (part, known_format):
+        if copies or (part.name and known_format is None):
             body = _form.body([*copies, _form.Part(part.name or "data", part.length, part.chunks)])
             yield Upload(body, part.name or None, short_format, named)
         else:
-            media_type = _BY_CONTENT if format is None else _MEDIA_TYPES[format.lower()]
+            media_type = _BY_CONTENT if known_format is None else _MEDIA_TYPES[known_format.lower()]
             yield Upload(Body(media_type, part.length, part.chunks), part.name or None, None, [])
+
+
+@contextlib.contextmanager
+def as_it_is(source: Source | None, data: str | bytes | None, media_type: str) -> Iterator[Body]:
+    """Yields one file, or `data`, as the body of a request."""
+    with _one_file(source, data, None, Content.ANY) as (part, _):
+        yield Body(media_type, part.length, part.chunks)
 
 
 def _part(name: str, path: str | os.PathLike[str]) -> _form.Part:

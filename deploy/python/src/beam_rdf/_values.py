@@ -16,7 +16,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any
 
-from ._terms import IRI, XSD, BlankNode, Literal, Term, TripleTerm
+from ._terms import IRI, XSD, BlankNode, Literal, Term, Text, TripleTerm
 
 _DATE = r"([0-9]{4})-([0-9]{2})-([0-9]{2})"
 # Python's times end at microseconds, so further digits must be zeros.
@@ -131,10 +131,30 @@ _SYNTAXES: dict[str, tuple[str, Callable[[re.Match[str]], Any]]] = {
 _READERS = {XSD + name: (re.compile(syntax), read) for name, (syntax, read) in _SYNTAXES.items()}
 
 
+def is_integer_type(datatype: str) -> bool:
+    """Whether a datatype is xsd:integer or one of its subtypes."""
+    return datatype.startswith(XSD) and datatype.removeprefix(XSD) in _INTEGER_RANGES
+
+
+def is_missing(value: object) -> bool:
+    """Whether a value is None, NaN, NaT or pandas' NA."""
+    if value is None or isinstance(value, (str, int)):
+        return value is None
+    if isinstance(value, float):
+        return math.isnan(value)
+    numpy: Any = sys.modules.get("numpy")
+    if numpy is not None and isinstance(value, (numpy.floating, numpy.datetime64, numpy.timedelta64)):
+        return bool(numpy.isnan(value))
+    pandas: Any = sys.modules.get("pandas")
+    return pandas is not None and (value is pandas.NA or value is pandas.NaT)
+
+
 def to_term(value: object) -> Term:
     """Returns the term for a Python value, a scalar of NumPy or a term of rdflib. Raises TypeError for anything else."""
     if isinstance(value, (IRI, BlankNode, Literal)):
         return value
+    if isinstance(value, Text):
+        return value.literal
     if isinstance(value, TripleTerm):
         return TripleTerm(to_term(value.subject), to_term(value.predicate), to_term(value.object))
 
@@ -174,9 +194,9 @@ def _from_numpy(numpy: Any, scalar: Any) -> Term:
         if isinstance(scalar, numpy.timedelta64):
             return _numpy_duration(int(scalar.astype("int64")) * step, unit)
         if unit in ("Y", "M", "W", "D"):
-            return Literal(_clock_text(str(numpy.datetime_as_string(scalar, "D"))), XSD + "date")
+            return Literal(clock_text(str(numpy.datetime_as_string(scalar, "D"))), XSD + "date")
         text = numpy.datetime_as_string(scalar, "s" if unit in ("h", "m") else unit)
-        return Literal(_clock_text(str(text)), XSD + "dateTime")
+        return Literal(clock_text(str(text)), XSD + "dateTime")
 
     if isinstance(scalar, numpy.floating):
         if float(scalar) != scalar and not numpy.isnan(scalar):
@@ -210,13 +230,13 @@ def _lexical_form(value: object) -> tuple[str, str]:
             raise ValueError(f"xsd:decimal has no {value}: bind a float")
         return format(value, "f"), "decimal"
     if isinstance(value, datetime):
-        return _clock_text(_with_valid_zone(value).isoformat()), "dateTime"
+        return clock_text(_with_valid_zone(value).isoformat()), "dateTime"
     if isinstance(value, date):
         return value.isoformat(), "date"
     if isinstance(value, time):
         if not _has_valid_zone(value):
             raise ValueError(f"xsd:time has only zones of whole minutes, up to 14 hours, so it cannot hold {value}")
-        return _clock_text(value.isoformat()), "time"
+        return clock_text(value.isoformat()), "time"
     if isinstance(value, timedelta):
         return _duration_text(value // timedelta(microseconds=1) * _ATTOSECONDS["us"]), "dayTimeDuration"
     if isinstance(value, (bytes, bytearray)):
@@ -237,7 +257,7 @@ def _has_valid_zone(value: datetime | time) -> bool:
     return abs(offset) <= timedelta(hours=14) and not offset % timedelta(minutes=1)
 
 
-def _clock_text(iso_text: str) -> str:
+def clock_text(iso_text: str) -> str:
     """The canonical form of XSD: four digits in a negative year, no zeros at the end of the fraction, and Z for UTC."""
     text = re.sub(r"^-([0-9]+)", lambda year: f"-{year[1]:0>4}", iso_text)
     return re.sub(r"\.[0-9]+", lambda fraction: fraction[0].rstrip("0").rstrip("."), text).replace("+00:00", "Z")

@@ -12,7 +12,7 @@ import pyarrow as pa  # type: ignore[import-not-found, import-untyped, unused-ig
 import pyarrow.compute as pc  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from . import _terms
-from ._columns import RESOURCES, Column, literal_metadata
+from ._columns import DECIMALS, RESOURCES, Column, literal_metadata
 from ._terms import XSD, Literal
 from ._values import has_values
 
@@ -50,7 +50,7 @@ _CASTS = [
 ]
 
 
-def convert(cells: Any) -> Column | None:
+def convert(cells: Any, floats: bool = False) -> Column | None:
     """Converts an array of cells, in which unbound ones are null. Returns None if the column is not one of the usual ones."""
     first_index = pc.index(cells.is_valid(), True).as_py()
     if first_index < 0:
@@ -64,7 +64,7 @@ def convert(cells: Any) -> Column | None:
         return _texts(cells, first)
     for cast in _CASTS:
         if _lexical_forms(first_cell, cast) is not None and (forms := _lexical_forms(cells, cast)) is not None:
-            return _parse(forms, cast)
+            return _as_floats(forms) if floats and cast.datatype == "decimal" else _parse(forms, cast)
     return None
 
 
@@ -92,6 +92,13 @@ def _lexical_forms(cells: Any, cast: _Cast) -> Any:
         return None
     forms = pc.if_else(is_quoted, _inner(cells, ending), cells)
     return forms if _all(_matches(forms, cast.safe)) else None
+
+
+def _as_floats(decimals: Any) -> Column | None:
+    """Leaves a column without a point to `_columns`, because it may have only integers."""
+    if not pc.any(pc.match_substring(decimals, ".")).as_py():
+        return None
+    return Column(decimals.cast(pa.float64()), DECIMALS)
 
 
 def _parse(forms: Any, cast: _Cast) -> Column | None:

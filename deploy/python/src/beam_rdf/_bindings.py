@@ -1,0 +1,197 @@
+"""Checks the bindings of a query or an update against its text."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Set as AbstractSet
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Union
+
+from . import _table, _terms, _warnings
+from ._cells import Cells
+from ._expansion import Values
+from ._outline import outline
+from ._result import Result
+from ._table import Column
+from ._terms import Text
+from ._tokens import VARIABLE_NAME
+from ._values import is_missing, to_term
+
+if TYPE_CHECKING:
+    import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
+    import pyarrow  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
+Bindings = Union[Mapping[Any, object], Result, "pandas.DataFrame", "pyarrow.Table"]
+
+_VARIABLE = re.compile(rf"[?$]?({VARIABLE_NAME})")
+# Shorter names, such as `s` and `o`, all differ by one letter. From the second length on, two typos count as nearly the same.
+_ONE_TYPO_FROM = 3
+_TWO_TYPOS_FROM = 8
+
+
+@dataclass
+class Bound:
+    """The terms of a request, in the syntax of N-Triples."""
+
+    terms: dict[str, str] = field(default_factory=dict)
+    """The variables that have one value."""
+    tables: list[Values] = field(default_factory=list)
+    """The variables that have many."""
+
+    @property
+    def names(self) -> list[str]:
+        return [*self.terms, *(name for table in self.tables for name in table.variables)]
+
+
+def bind(operation: str, text: str, bindings: Bindings | None) -> Bound:
+    """Raises TypeError or ValueError for a binding with which a `query` or an `update` would silently do something else."""
+    bound = Bound()
+    if _table.has_columns(bindings):
+        bound.tables.append(_values(text, _table.table(bindings)))
+    elif isinstance(bindings, Mapping):
+        for key, value in bindings.items():
+            _add(bound, text, key, value)
+    elif bindings:
+        raise TypeError(
+            f"`bindings` is a dict or a data frame, not a {type(bindings).__name__}: bind rows as {{('a', 'b'): rows}}"
+        )
+
+    names = bound.names
+    if len(set(names)) < len(names):
+        raise _bound_twice(max(names, key=names.count))
+    if operation == "update" and names:
+        _check_names(names, outline(text).variables)
+    return bound
+
+
+def _add(bound: Bound, text: str, key: object, value: Any) -> None:
+    is_ordered = not isinstance(value, AbstractSet)
+    if isinstance(key, tuple):
+        columns = _named([_name(each) for each in key], value)
+        bound.tables.append(_values(text, columns, is_ordered))
+        return
+    name = _name(key)
+    if _table.has_columns(value):
+        bound.tables.append(_values(text, _named([name], value)))
+    elif isinstance(value, Iterable) and not isinstance(value, (str, bytes, bytearray, Mapping)):
+        bound.tables.append(_values(text, {name: _table.column(name, value)}, is_ordered))
+    elif name in bound.terms:
+        raise _bound_twice(name)
+    else:
+        bound.terms[name] = _term(text, name, value)
+
+
+def _bound_twice(name: str) -> ValueError:
+    return ValueError(f"?{name} is bound twice: give it only one binding")
+
+
+def _name(key: object) -> str:
+    variable = _VARIABLE.fullmatch(key) if isinstance(key, str) else None
+    if variable is None:
+        raise ValueError(f"{key!r} is not the name of a variable")
+    return str(variable[1])
+
+
+def _term(text: str, name: str, value: object) -> str:
+    if is_missing(value):
+        kind = ValueError if str(value) == "NaT" else TypeError
+        advice = "An unbound variable matches everything: leave it out if you mean that"
+        if str(value) == "nan":
+            advice += ". For the number, bind Literal('NaN', XSD + 'double')"
+        raise kind(f"?{name} is bound to {value}, which is a missing value. {advice}")
+    term = _terms.write(to_term(value))
+    _check_role(text, name, value, term)
+    return term
+
+
+def _check_role(text: str, name: str, value: object, term: str) -> None:
+    if _is_text(value) and term.startswith('"') and (role := outline(text).roles.get(name)):
+        raise TypeError(
+            f"?{name} is a {role}, but it is bound to the str {value!r}, which is a literal: bind IRI({str(value)!r})"
+        )
+
+
+def _is_text(value: object) -> bool:
+    """rdflib's literals are instances of `str`, too, but say what they are."""
+    return isinstance(value, str) and (isinstance(value, Text) or not hasattr(value, "datatype"))
+
+
+def _named(names: list[str], rows: object) -> Mapping[Any, Column]:
+    """The columns that have these names, or else all columns in their order."""
+    columns = _table.table(rows)
+    if len(set(names)) < len(names):
+        raise _bound_twice(max(names, key=names.count))
+    if not columns and not _table.has_columns(rows):
+        return {name: _table.column(name, []) for name in names}
+    if all(name in columns for name in names):
+        return {name: columns[name] for name in names}
+    if len(columns) != len(names) or any(name in columns for name in names):
+        raise ValueError(f"the rows for {tuple(names)} have the columns {tuple(columns)}: give one for each variable")
+    return dict(zip(names, columns.values()))
+
+
+def _values(text: str, columns: Mapping[Any, Column], is_ordered: bool = True) -> Values:
+    """A set has another order in each process. It is sorted, so that a call with the same `key` sends the same text."""
+    if not columns:
+        raise ValueError(
+            "the bindings have no columns, so they would match everything: give a column for each variable"
+        )
+    names = [_name(key) for key in columns]
+    rows = list(zip(*(_terms_of(text, name, column) for name, column in zip(names, columns.values()))))
+    return Values(names, rows if is_ordered else sorted(rows))
+
+
+def _terms_of(text: str, name: str, column: Column) -> list[str]:
+    cells = Cells(column)
+    all_rows = slice(0, column.length)
+    has_role = name in outline(text).roles
+    terms = []
+    for row, term in enumerate(cells.write(all_rows)):
+        if term is None:
+            raise TypeError(
+                f"?{name} has a missing value in row {row}, which would match everything: drop that row, as `dropna` does"
+            )
+        if has_role and term[0] == '"':
+            _check_role(text, name, column.read(slice(row, row + 1))[0], term)
+        if _terms.blank_nodes(term):
+            raise ValueError(f"?{name} has {term} in row {row}, but VALUES takes no blank node: bind it by itself")
+        terms.append(term)
+    return terms
+
+
+def _check_names(names: Collection[str], variables: set[str]) -> None:
+    unknown = [name for name in names if name not in variables]
+    unbound = sorted(variables.difference(names))
+    for name in unknown:
+        meant = next((variable for variable in unbound if _is_nearly(name, variable)), None)
+        if meant is not None:
+            raise ValueError(
+                f"the update has no ?{name}, and its ?{meant} is not bound, so that it would match everything: "
+                "correct the name, or leave the binding out"
+            )
+    for name in unknown:
+        _warnings.warn(f"the update has no ?{name}, so that binding restricts nothing: check its name, or leave it out")
+
+
+def _is_nearly(name: str, other: str) -> bool:
+    first = name.casefold().replace("_", "")
+    second = other.casefold().replace("_", "")
+    length = max(len(first), len(second))
+    if length < _ONE_TYPO_FROM:
+        return sorted(first) == sorted(second)
+    return _is_within(first, second, 1 if length < _TWO_TYPOS_FROM else 2)
+
+
+def _is_within(first: str, second: str, typos: int) -> bool:
+    """Whether so many added, dropped, changed or swapped letters turn one text into the other."""
+    if first == second or typos == 0:
+        return first == second
+    same = len(os.path.commonprefix([first, second]))
+    first = first[same:]
+    second = second[same:]
+    rests = [(first[1:], second), (first, second[1:]), (first[1:], second[1:])]
+    if first[:2] == second[:2][::-1]:
+        rests.append((first[2:], second[2:]))
+    return any(_is_within(*rest, typos - 1) for rest in rests)

@@ -1,0 +1,209 @@
+"""Writes the values of a column as terms in the syntax of N-Triples.
+
+What the caller declares for a column counts first, then the class of a value, and then the metadata of the column.
+"""
+
+from __future__ import annotations
+
+import math
+import numbers
+import re
+import uuid
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from decimal import Decimal
+from functools import partial
+from typing import Any
+from urllib.parse import quote
+
+from . import _terms
+from ._errors import ProtocolError
+from ._table import Column
+from ._terms import IRI, XSD, BlankNode, Literal, Text
+from ._values import has_values, is_integer_type, to_term, to_value
+
+Writer = Callable[[Any], str]
+
+_SUFFIXES = {name: f'"^^<{XSD}{name}>' for name in ("integer", "double", "decimal")}
+_MIDNIGHT = re.compile(r"T00:00:00(Z|[-+]..:..)?$")
+# These parts are valid, although Python's values cannot hold them.
+_BEYOND_PYTHON = {"date": re.compile(r"(Z|[-+]\d\d:\d\d)$"), "other": re.compile(r"(?<=\.\d{6})\d+")}
+
+
+@dataclass(frozen=True)
+class Declared:
+    """What the caller says about a column. At most one of these is set."""
+
+    prefix: str | None = None
+    """The values are IRIs, or their ends if the prefix is not empty."""
+    language: str | None = None
+    datatype: str | None = None
+
+
+class Cells:
+    """A column whose values become terms."""
+
+    def __init__(self, column: Column, declared: Declared | None = None) -> None:
+        self.column = column
+        self._general, self._by_class = _writers(column, declared or Declared())
+
+    def write(self, rows: slice) -> list[str | None]:
+        """Returns the terms of some rows, with None for missing values. An error names the column and the row."""
+        values = self.column.read(rows)
+        writers = {kind: self._by_class.get(kind, self._general) for kind in set(map(type, values))}
+        terms: list[str | None] = []
+        try:
+            for value in values:
+                terms.append(None if value is None else writers[type(value)](value))
+        except (TypeError, ValueError) as error:
+            kind = TypeError if isinstance(error, TypeError) else ValueError
+            raise kind(f"{self.place(rows.start + len(terms))}: {error}") from error
+        return terms
+
+    def place(self, row: int) -> str:
+        """Names a cell in a message. Rows count from 0, as with `iloc`."""
+        return f"row {row} of {self.column.name!r}"
+
+
+def _writers(column: Column, declared: Declared) -> tuple[Writer, Mapping[type, Writer]]:
+    """Returns a writer for any value, and the writers that take its place for some classes."""
+    write: Writer
+    by_class: Mapping[type, Writer] = {}
+    if declared.prefix is not None:
+        write = partial(_resource, declared.prefix)
+        by_class = {IRI: _iri}
+    elif declared.language is not None:
+        write = partial(_tagged, _terms.suffix(XSD + "string", declared.language))
+    elif declared.datatype is not None:
+        write = partial(_converted, _terms.checked_iri(declared.datatype))
+    elif column.datatype is not None:
+        return _with_suffix(column.datatype, None), {}
+    else:
+        return _term, {**_FAST, **_by_metadata(column.metadata)}
+
+    datatype = column.datatype
+    if datatype is None:
+        return write, by_class
+    return lambda text: write(Text(text, datatype)), {}
+
+
+def _by_metadata(metadata: Mapping[str, str]) -> Mapping[type, Writer]:
+    if metadata.get("rdf") == "resource":
+        return {str: _noted_resource}
+    if metadata.get("rdf") == "term":
+        return {str: _noted_term}
+    if metadata.get("rdf") == "decimal":
+        return {float: partial(_converted, XSD + "decimal")}
+    if "language" in metadata or "datatype" in metadata:
+        return {str: _with_suffix(metadata.get("datatype", XSD + "string"), metadata.get("language"))}
+    return {}
+
+
+def _with_suffix(datatype: str, language: str | None) -> Writer:
+    suffix = _terms.suffix(datatype, language)
+    return lambda text: _terms.quoted(text) + suffix
+
+
+def _term(value: object) -> str:
+    if isinstance(value, (list, set, frozenset)):
+        raise TypeError(f"a cell has one value, not a {type(value).__name__}: give each a row, as `explode` does")
+    return _terms.write(to_term(value))
+
+
+def _iri(text: str) -> str:
+    return f"<{_terms.checked_iri(text)}>"
+
+
+# Each of these returns what `_term` does, without an object for the term.
+_FAST: Mapping[type, Writer] = {
+    str: _terms.quoted,
+    IRI: _iri,
+    Text: lambda text: _terms.quoted(text) + _terms.suffix(text.datatype, text.language),
+    int: lambda number: f'"{number}{_SUFFIXES["integer"]}' if number.bit_length() <= 64 else _term(number),
+    float: lambda number: f'"{number!r}{_SUFFIXES["double"]}' if math.isfinite(number) else _term(number),
+    Decimal: lambda number: f'"{number:f}{_SUFFIXES["decimal"]}' if number.is_finite() else _term(number),
+    bool: {True: _term(True), False: _term(False)}.__getitem__,
+}
+
+
+def _noted_resource(text: str) -> str:
+    try:
+        return _terms.write(BlankNode(text) if text.startswith("_:") else IRI(text))
+    except ValueError as error:
+        raise ValueError(f"{error}, but the query returned IRIs there: give the column another name") from None
+
+
+def _noted_term(text: str) -> str:
+    try:
+        return _terms.write(_terms.parse(text))
+    except ProtocolError:
+        raise ValueError(f"{text!r} is no term of N-Triples, although the metadata says `rdf: term`") from None
+
+
+def _resource(prefix: str, value: object) -> str:
+    if type(value) is not str:
+        term = None if isinstance(value, uuid.UUID) else to_term(value)
+        if isinstance(term, (IRI, BlankNode)):
+            return _terms.write(term)
+        value = _identifier(to_value(value) if isinstance(value, Literal) else value)
+    if not prefix:
+        try:
+            return _iri(value)
+        except ValueError as error:
+            raise ValueError(f"{error}: correct it, or give the column a prefix in `iris`") from None
+    if not value:
+        raise ValueError("an empty text names nothing: replace it by None")
+    return f"<{prefix}{quote(value, safe='')}>"
+
+
+def _identifier(value: object) -> str:
+    # pandas turns the integers of a column into floats if one is missing.
+    if isinstance(value, float) and value.is_integer():
+        return str(int(value))
+    if isinstance(value, (str, numbers.Integral, uuid.UUID)) and not isinstance(value, bool):
+        return str(value)
+    raise TypeError(f"{value!r} cannot become an IRI: give an IRI, or a str, an int or a UUID with a prefix in `iris`")
+
+
+def _tagged(suffix: str, value: object) -> str:
+    if _is_complete(value):
+        return _term(value)
+    if not isinstance(value, (str, Literal)):
+        raise TypeError(f"{value!r} is no text, so it cannot have a language")
+    return _terms.quoted(str(value)) + suffix
+
+
+def _is_complete(value: object) -> bool:
+    """A Literal with a language or a datatype of its own overrules those of its column."""
+    return isinstance(value, Literal) and value.datatype != XSD + "string"
+
+
+def _converted(datatype: str, value: object) -> str:
+    if _is_complete(value):
+        return _term(value)
+    text = _lexical_form(datatype, value)
+    if has_values(datatype):
+        checked = _BEYOND_PYTHON["date" if datatype == XSD + "date" else "other"].sub("", text)
+        if isinstance(to_value(Literal(checked, datatype)), Literal):
+            raise ValueError(f"{text!r} is not a value of {datatype}: correct it, or give a Literal with that datatype")
+    return _terms.quoted(text) + _terms.suffix(datatype, None)
+
+
+def _lexical_form(datatype: str, value: object) -> str:
+    if isinstance(value, (bytes, bytearray)) and datatype == XSD + "hexBinary":
+        return value.hex().upper()
+    term = to_term(value)
+    if not isinstance(term, (Literal, IRI)):
+        raise TypeError(f"{value!r} cannot have a datatype")
+    text = str(term)
+    source = term.datatype if isinstance(term, Literal) else None
+
+    if source == XSD + "dateTime" and datatype == XSD + "date":
+        return _MIDNIGHT.sub(r"\1", text)
+    if source == XSD + "date" and datatype == XSD + "dateTime":
+        return text + "T00:00:00"
+    is_whole = is_integer_type(datatype) or datatype == XSD + "gYear"
+    if source in (XSD + "double", XSD + "decimal") and (is_whole or datatype == XSD + "decimal"):
+        digits = format(Decimal(text), "f")
+        return re.sub(r"\.0*$", "", digits) if is_whole else digits
+    return text
