@@ -113,6 +113,13 @@ class Layouts(Case):
         self.check(expected, pandas.DataFrame([dict(zip("spog", row)) for row in rows], dtype=object))
         self.check(facts(":g { :a :p 'x'@en }"), rdflib.Graph().parse(data="<urn:a> <urn:p> 'x'@en ."), graph="urn:g")
 
+    def test_the_facts_of_a_row_are_sent_together(self) -> None:
+        proxy = Proxy(self)
+        new_database(proxy.url).insert([(A, 1, 2), (B, 3, 4)], 0, "urn:", rdf_type="urn:T")
+        self.assertEqual(
+            [line.split()[0] for line in proxy.seen[0].body.splitlines()], [b"<urn:a>"] * 3 + [b"<urn:b>"] * 3
+        )
+
     def test_many_rows(self) -> None:
         rows = [{"s": number, "n": number} if number % 3 else {"s": number, "m": 1} for number in range(7)]
         expected = facts("".join(f":s{n} :n {n} ." if n % 3 else f":s{n} :m 1 ." for n in range(7)))

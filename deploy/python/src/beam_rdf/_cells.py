@@ -71,13 +71,15 @@ def _writers(column: Column, declared: Declared) -> tuple[Writer, Mapping[type, 
     by_class: Mapping[type, Writer] = {}
     if declared.prefix is not None:
         write = partial(_resource, declared.prefix)
-        by_class = {IRI: _iri}
+        by_class = {IRI: _iri, str: partial(_prefixed, declared.prefix) if declared.prefix else _whole}
     elif declared.language is not None:
         write = partial(_tagged, _terms.suffix(XSD + "string", declared.language))
     elif declared.datatype is not None:
         write = partial(_converted, _terms.checked_iri(declared.datatype))
     elif column.datatype is not None:
-        return _with_suffix(column.datatype, None), {}
+        # Times and numbers need no escapes.
+        suffix = _terms.suffix(column.datatype, None)
+        return lambda text: f'"{text}"{suffix}', {}
     else:
         return _term, {**_FAST, **_by_metadata(column.metadata)}
 
@@ -141,19 +143,23 @@ def _noted_term(text: str) -> str:
 
 
 def _resource(prefix: str, value: object) -> str:
-    if type(value) is not str:
-        term = None if isinstance(value, uuid.UUID) else to_term(value)
-        if isinstance(term, (IRI, BlankNode)):
-            return _terms.write(term)
-        value = _identifier(to_value(value) if isinstance(value, Literal) else value)
-    if not prefix:
-        try:
-            return _iri(value)
-        except ValueError as error:
-            raise ValueError(f"{error}: correct it, or give the column a prefix in `iris`") from None
-    if not value:
+    term = None if isinstance(value, uuid.UUID) else to_term(value)
+    if isinstance(term, (IRI, BlankNode)):
+        return _terms.write(term)
+    text = _identifier(to_value(value) if isinstance(value, Literal) else value)
+    return _prefixed(prefix, text) if prefix else _whole(text)
+
+
+def _whole(text: str) -> str:
+    if not _terms.VALID_IRI.fullmatch(text):
+        raise ValueError(f"{text!r} is not an absolute IRI: correct it, or give the column a prefix in `iris`")
+    return f"<{text}>"
+
+
+def _prefixed(prefix: str, text: str) -> str:
+    if not text:
         raise ValueError("an empty text names nothing: replace it by None")
-    return f"<{prefix}{quote(value, safe='')}>"
+    return f"<{prefix}{quote(text, safe='')}>"
 
 
 def _identifier(value: object) -> str:

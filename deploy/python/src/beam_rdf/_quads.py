@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Optional, Union
 from urllib.parse import quote
@@ -49,11 +49,18 @@ class Layout:
 
 @dataclass(frozen=True)
 class Batch:
-    """Some facts, which can be read once."""
+    """The facts of some rows, which can be read once."""
 
-    quads: Iterable[Quad]
-    replaces: bool = True
-    """With `replace`, these facts take the place of the old values. A class from `rdf_type` is only added."""
+    columns: Sequence[Iterable[Quad | None]]
+    """Each column has a fact for each row, or None if the row lacks that column."""
+    classes: Sequence[Quad] = ()
+    """The facts of `rdf_type`, which replace no others."""
+
+    @property
+    def quads(self) -> Iterator[Quad]:
+        """Yields the facts row by row. Column by column, Beam would take 1.5 times as long to store them."""
+        columns = [self.classes, *self.columns] if self.classes else self.columns
+        return filter(None, itertools.chain.from_iterable(zip(*columns)))
 
 
 def batches(rows: Rows, layout: Layout) -> Iterator[Batch]:
@@ -127,11 +134,12 @@ def _of_records(table: Table, layout: Layout, declared: Mapping[Hashable, Declar
     graphs = itertools.repeat(graph)
     for rows in _slices(subject.column.length):
         subjects = _required(subject, rows, "subject")
-        if rdf_type is not None:
-            yield Batch(zip(subjects, itertools.repeat(f"<{RDF}type>"), itertools.repeat(rdf_type), graphs), False)
-        for predicate, cells in objects:
-            quads = zip(subjects, itertools.repeat(predicate), cells.write(rows), graphs)
-            yield Batch(_given(quads, cells.column, rows))
+        columns = [
+            _given(zip(subjects, itertools.repeat(predicate), cells.write(rows), graphs), cells.column, rows)
+            for predicate, cells in objects
+        ]
+        classes = [] if rdf_type is None else [(each, f"<{RDF}type>", rdf_type, graph) for each in subjects]
+        yield Batch(columns, classes)
 
 
 def _predicates(table: Table, layout: Layout) -> dict[Hashable, str]:
@@ -166,7 +174,7 @@ def _of_facts(table: Table, layout: Layout, declared: Mapping[Hashable, Declared
     for rows in _slices(subject.column.length):
         graphs = itertools.repeat(graph) if named_graph is None else _graphs(named_graph, rows, graph)
         subjects = _required(subject, rows, "subject")
-        yield Batch(zip(subjects, _required(predicate, rows, "predicate"), objects.write(rows), graphs))
+        yield Batch([zip(subjects, _required(predicate, rows, "predicate"), objects.write(rows), graphs)])
 
 
 def _resources(column: Column, declared: Mapping[Hashable, Declared]) -> Cells:
@@ -194,15 +202,17 @@ def _slices(length: int) -> Iterator[slice]:
 
 
 def _required(cells: Cells, rows: slice, role: str) -> list[str]:
-    terms = []
-    for row, term in enumerate(cells.write(rows), rows.start):
-        if term is None:
-            raise ValueError(f"{cells.place(row)}: the {role} is missing: fill it in, or drop the row")
-        terms.append(_checked(cells, row, term, role))
-    return terms
+    terms = cells.write(rows)
+    # An IRI may stand anywhere, and most columns have nothing else.
+    iris = [term for term in terms if term is not None and term[0] == "<" and term[1] != "<"]
+    if len(iris) == len(terms):
+        return iris
+    return [_checked(cells, row, term, role) for row, term in enumerate(terms, rows.start)]
 
 
-def _checked(cells: Cells, row: int, term: str, role: str) -> str:
+def _checked(cells: Cells, row: int, term: str | None, role: str) -> str:
+    if term is None:
+        raise ValueError(f"{cells.place(row)}: the {role} is missing: fill it in, or drop the row")
     if not term.startswith(_BEGINNINGS[role]) or term.startswith("<<"):
         raise ValueError(f"{cells.place(row)}: {term} cannot be a {role}: give an IRI")
     return term
@@ -217,8 +227,8 @@ def _graphs(cells: Cells, rows: slice, graph: str) -> list[str]:
     return graphs
 
 
-def _given(quads: Iterable[Quad], column: Column, rows: slice) -> Iterable[Quad]:
+def _given(quads: Iterable[Quad], column: Column, rows: slice) -> Iterable[Quad | None]:
     """A dict without a key says nothing about that predicate, whereas None says that it has no value."""
     if not column.omitted:
         return quads
-    return [quad for row, quad in enumerate(quads, rows.start) if row not in column.omitted]
+    return [None if row in column.omitted else quad for row, quad in enumerate(quads, rows.start)]

@@ -75,11 +75,11 @@ class Replacement:
     def noting(self, batches: Iterable[Batch]) -> Iterator[Batch]:
         """Yields the same batches."""
         for batch in batches:
-            quads = list(batch.quads)
-            if batch.replaces:
-                for subject, predicate, _, graph in quads:
+            columns = [list(column) for column in batch.columns]
+            for column in columns:
+                for subject, predicate, _, graph in filter(None, column):
                     self._subjects[graph, predicate][subject] = None
-            yield Batch(quads, batch.replaces)
+            yield Batch(columns, batch.classes)
 
     def deletions(self) -> Iterator[Update]:
         """Yields updates within Beam's limits, which together delete the old values."""

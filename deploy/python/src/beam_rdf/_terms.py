@@ -113,7 +113,7 @@ _ESCAPED = {"t": "\t", "b": "\b", "n": "\n", "r": "\r", "f": "\f"}
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 _WRITTEN_PART = re.compile(r'<[^<> ]*>|"[^"\\]*(?:\\.[^"\\]*)*"|_:[^ ]+')
 _STORED_LABEL = re.compile(r"\w([-.\w]*[-\w])?", re.ASCII)
-_VALID_IRI = re.compile(r'[A-Za-z][-+.A-Za-z0-9]*:[^\x00-\x20<>"{}|^`\\\ud800-\udfff]*')
+VALID_IRI = re.compile(r'[A-Za-z][-+.A-Za-z0-9]*:[^\x00-\x20<>"{}|^`\\\ud800-\udfff]*')
 _VALID_BLANK_NODE = re.compile(r'_:[^\x00-\x20<>"()\\]+')
 _VALID_LANGUAGE = re.compile(r"[a-z]+(-[a-z0-9]+)*(--(ltr|rtl))?")
 
@@ -212,7 +212,7 @@ def blank_nodes(written: str) -> list[re.Match[str]]:
 
 def checked_iri(text: str) -> str:
     """Raises ValueError unless a text can stand in angle brackets as an absolute IRI."""
-    return _checked(text, _VALID_IRI, "an absolute IRI")
+    return _checked(text, VALID_IRI, "an absolute IRI")
 
 
 def _checked(text: str, valid: re.Pattern[str], what: str) -> str:

@@ -332,7 +332,7 @@ def _for_step(batches: Iterable[Batch]) -> Iterator[Batch]:
                 "a transaction gives another meaning to sesame:wildcard, and to the graphs rdf4j:nil and sesame:nil: "
                 "write such a fact with the client"
             )
-        yield Batch([(s, p, o, g or _NIL) for s, p, o, g in quads])
+        yield Batch([[(s, p, o, g or _NIL) for s, p, o, g in quads]])
 
 
 def _read_name(response: Response) -> str:
