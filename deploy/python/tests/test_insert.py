@@ -8,6 +8,7 @@ import uuid
 import warnings
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
@@ -119,6 +120,16 @@ class Layouts(Case):
         self.assertEqual(
             [line.split()[0] for line in proxy.seen[0].body.splitlines()], [b"<urn:a>"] * 3 + [b"<urn:b>"] * 3
         )
+
+    def test_the_example_of_the_manual(self) -> None:
+        page = (Path(__file__).parents[3] / "docs/applications/python.md").read_text()
+        example = page.split("### Insert rows and data frames")[1].split("```python\n")[1].split("```")[0]
+        db = new_database()
+        db.load(data="<urn:a> <urn:price> 2.5 .")
+        exec(example, {"db": db, "pandas": pandas, "beam_rdf": beam_rdf})  # noqa: S102
+        expected = """PREFIX ex: <https://example.org/> :a :price 3.0 .
+            :order:7 ex:buyer :ada ; ex:note "gift"@en ; ex:total 12.5 . :order:8 ex:buyer :alan ; ex:total 80.0 ."""
+        self.assertEqual(stored(db), facts(expected))
 
     def test_many_rows(self) -> None:
         rows = [{"s": number, "n": number} if number % 3 else {"s": number, "m": 1} for number in range(7)]
