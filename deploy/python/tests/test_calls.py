@@ -25,6 +25,8 @@ import pandas  # type: ignore[import-not-found, import-untyped, unused-ignore]
 import rdflib  # type: ignore[import-not-found, unused-ignore]
 from beam_rdf import IRI, XSD, BlankNode, Literal, TripleTerm
 from harness import (
+    AWKWARD_TEXT,
+    BEAM,
     Gateway,
     Proxy,
     beam,
@@ -34,8 +36,6 @@ from harness import (
     passed_on,
     response,
 )
-
-AWKWARD_TEXT = '" } ; DROP ALL # \\u0041 \\" \t\r\n\x00\x1c\x85\u2028 é 😀 ?x $y &a=b+%20 <urn:a>'
 
 
 class Results(unittest.TestCase):
@@ -82,6 +82,33 @@ class Results(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "zone", db.query, text, at=soon.replace(tzinfo=None))
 
 
+class Freshness(unittest.TestCase):
+    def test_a_query_sees_what_another_client_has_just_written(self) -> None:
+        proxy = Proxy(self)
+        subject = new_iri()
+        for reader in (beam_rdf.connect(database().url), beam_rdf.connect(proxy.url)):
+            for _ in range(20):
+                written = database().update(f"INSERT DATA {{ <{subject}> <urn:has> [] }}").version
+                self.assertGreaterEqual(reader.query("ASK {}").version or (), written)
+        self.assertFalse(any("Beam-Session" in exchange.headers for exchange in proxy.seen))
+
+    def test_a_session_is_an_option(self) -> None:
+        proxy = Proxy(self)
+        for is_session, at in ((True, None), (False, "recent")):
+            db = beam_rdf.connect(proxy.url, session=is_session)
+            written = db.update(f"INSERT DATA {{ <{new_iri()}> <urn:n> 1 }}").version
+            db.query("ASK {}", at=at)
+            self.assertEqual(proxy.seen[-1].headers["Beam-Session"], str(written))
+        self.assertRaisesRegex(TypeError, "True or False", beam_rdf.connect, proxy.url, session=written)
+
+    def test_only_a_session_depends_on_its_version(self) -> None:
+        with beam_rdf.serve(program=BEAM, session=True) as session:
+            plain = beam_rdf.connect(session.url)
+            session.session = plain.session = "9.1"
+            self.assertRaises(beam_rdf.VersionError, session.query, "ASK {}")
+            self.assertTrue(plain.transact(lambda transaction: transaction.query("ASK {}")))
+
+
 class Bindings(unittest.TestCase):
     def test_values_come_back_as_they_were_bound(self) -> None:
         india = timezone(timedelta(hours=5, minutes=30))
@@ -111,7 +138,7 @@ class Bindings(unittest.TestCase):
             (rdflib.Literal("chat", lang="fr"), Literal("chat", language="fr")),
             (rdflib.Literal(5), Literal("5", XSD + "integer")),
             (numpy.int64(5), Literal("5", XSD + "integer")),
-            (numpy.float64("nan"), Literal("NaN", XSD + "double")),
+            (numpy.float64("inf"), Literal("INF", XSD + "double")),
             (numpy.bool_(True), Literal("true", XSD + "boolean")),
             (numpy.datetime64("2020-01-01T00:00:10", "ns"), Literal("2020-01-01T00:00:10", XSD + "dateTime")),
         ]
@@ -154,7 +181,7 @@ class Bindings(unittest.TestCase):
     def test_nothing_is_sent_for_what_is_no_term(self) -> None:
         proxy = Proxy(self)
         db = beam_rdf.connect(proxy.url)
-        for value in (None, [1], rdflib.Variable("x")):
+        for value in (None, {1: 2}, rdflib.Variable("x")):
             self.assertRaises(TypeError, db.update, "DELETE WHERE { ?s ?p ?o }", {"s": value})
         for invalid in (
             IRI("urn:a> <urn:b"),

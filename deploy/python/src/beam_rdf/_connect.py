@@ -8,13 +8,13 @@ import ssl
 from collections.abc import Callable, Sequence
 from urllib.parse import quote, urlsplit
 
+from . import _databases
 from ._client import Client
 from ._errors import TlsError
-from ._failover import Gateways, checked_token
+from ._failover import Gateways, checked_session, checked_token
 from ._statement import checked_timeout
 
-_DATABASE_NAME = r"[A-Za-z0-9][A-Za-z0-9_.-]{0,127}"
-_PATH = re.compile(rf"(?P<prefix>.*?)(/db/(?P<database>{_DATABASE_NAME}))?(/sparql)?/*")
+_PATH = re.compile(rf"(?P<prefix>.*?)(/db/(?P<database>{_databases.NAME}))?(/sparql)?/*")
 
 
 def connect(
@@ -25,6 +25,7 @@ def connect(
     tls_ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
     timeout: float | None = None,
     retry_for: float = 30.0,
+    session: bool = False,
 ) -> Client:
     """Returns a client for the gateways of one cluster. Nothing is sent before its first call.
 
@@ -33,6 +34,7 @@ def connect(
     `tls_ca` is a PEM file that replaces the authorities of the system, or a whole `ssl.SSLContext`.
     `timeout` shortens the time limit of queries and updates, in seconds.
     `retry_for` is the number of seconds for which a call goes on after every gateway has failed once.
+    With `session`, queries need no quorum and see the client's own writes, but may miss the newest writes of other clients.
     """
     # The token of the environment belongs to the URL of the environment, and goes to no other.
     if urls is None:
@@ -50,7 +52,8 @@ def connect(
     bases = list(dict.fromkeys(base for base, _ in parsed))
     tls = _tls_context(tls_ca) if any(base.startswith("https:") for base in bases) else None
     name = _one_database([database, *(named for _, named in parsed)])
-    return Client(Gateways(bases, token, tls, retry_for), name, checked_timeout(timeout))
+    gateways = Gateways(bases, token, tls, retry_for, checked_session(session))
+    return Client(gateways, name, checked_timeout(timeout))
 
 
 def _parse_url(url: str) -> tuple[str, str | None]:
@@ -70,9 +73,7 @@ def _one_database(names: list[str | None]) -> str:
     given = sorted({name for name in names if name is not None}) or ["default"]
     if len(given) > 1:
         raise ValueError(f"the arguments name several databases: {', '.join(given)}")
-    if not re.fullmatch(_DATABASE_NAME, given[0]):
-        raise ValueError(f"{given[0]!r} is not the name of a database: use up to 128 letters, digits, `_`, `.` and `-`")
-    return given[0]
+    return _databases.checked_name(given[0])
 
 
 def _tls_context(tls_ca: str | os.PathLike[str] | ssl.SSLContext | None) -> ssl.SSLContext:

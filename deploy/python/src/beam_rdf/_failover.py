@@ -61,6 +61,8 @@ class Kind(enum.Enum):
     """A write within a transaction, which would be applied twice. It is never sent again."""
     COMMIT = enum.auto()
     """The transaction's id keeps it from being applied twice."""
+    CATALOG = enum.auto()
+    """It creates or drops a database, and takes no key. It is not sent again, because the name may have a new database by then."""
 
 
 @dataclass(frozen=True)
@@ -77,6 +79,8 @@ class Request:
     key: str | None = None
     silence_seconds: float = math.inf
     has_bindings: bool = False
+    reads_recent: bool = False
+    """The request asks for the position `recent`, which has the client's own writes only together with its session."""
 
 
 class _GatewayTooOld(ProtocolError):
@@ -91,7 +95,12 @@ class Gateways:
     """The gateways of a cluster, in the order of preference. Threads may share them, and so may a child after `fork`."""
 
     def __init__(
-        self, urls: Sequence[str], token: str | Callable[[], str] | None, tls: ssl.SSLContext | None, retry_for: float
+        self,
+        urls: Sequence[str],
+        token: str | Callable[[], str] | None,
+        tls: ssl.SSLContext | None,
+        retry_for: float,
+        is_session: bool = False,
     ) -> None:
         self.all = [Gateway(url, tls) for url in urls]
         self.retry_for = retry_for
@@ -99,6 +108,7 @@ class Gateways:
         self.session_lock = threading.Lock()
         self.is_stopped = False
         """The database has ended, and another one may get its port."""
+        self._is_session = is_session
         self._token = token
         self._has_reached_any = False
         _ALIVE.add(self)
@@ -179,7 +189,8 @@ class Gateways:
         if request.key is not None:
             headers["Idempotency-Key"] = request.key
         session = self.session
-        if session is not None:
+        # A gateway reads the latest version unless it gets this header.
+        if session is not None and (self._is_session or request.reads_recent):
             headers["Beam-Session"] = str(session)
         return headers
 
@@ -210,8 +221,11 @@ class _Attempts:
         """Raises the error of the call, unless another attempt may succeed."""
         self._failures.pop(gateway.url, None)
         self._failures[gateway.url] = failure
-        if self._kind in (Kind.WRITE, Kind.COMMIT) and _may_be_applied(failure):
+        if self._kind in (Kind.WRITE, Kind.COMMIT, Kind.CATALOG) and _may_be_applied(failure):
             self.doubt = self.doubt or failure
+        if self._kind is Kind.CATALOG and self.doubt is not None:
+            gateway.failed_at = time.monotonic()
+            raise failure
 
         if isinstance(failure, BeamError) and not isinstance(failure, (UnavailableError, *_LASTING)):
             raise failure
@@ -282,7 +296,9 @@ def settles_outcome(kind: Kind, error: Exception) -> bool:
 
 def _outcome_unknown(request: Request, doubt: Exception, last: Exception) -> OutcomeUnknownError:
     advice = f"Repeat the call with key={request.key!r}, and it is applied at most once"
-    if request.key is None:
+    if request.kind is Kind.CATALOG:
+        advice = "Call `databases` to find out"
+    elif request.key is None:
         advice = "Call `commit` again, or read what the transaction would have written"
     reasons = str(last) if str(doubt) in str(last) else f"{doubt}; then: {last}"
     error = OutcomeUnknownError(f"the write may or may not be committed: {reasons}. {advice}")
@@ -305,6 +321,13 @@ def rounds(seconds: float) -> Iterator[bool]:
         time.sleep(min(remaining, pause * random.SystemRandom().uniform(0.5, 1.5)))
         pause = min(2 * pause, _LONGEST_PAUSE_SECONDS)
         yield True
+
+
+def checked_session(session: bool) -> bool:
+    """Refuses a version, which the property of the same name takes."""
+    if not isinstance(session, bool):
+        raise TypeError(f"`session` is True or False, not {session!r}: assign a version to the client's `session`")
+    return session
 
 
 def checked_token(token: str) -> str:
