@@ -12,6 +12,11 @@ pub fn readable(term: &Term, prefixes: &Prefixes) -> String {
     write(term, prefixes, false)
 }
 
+/// The same with quotes around every text, and without prefixes.
+pub(crate) fn in_quotes(term: &Term) -> String {
+    write(term, &Prefixes::default(), true)
+}
+
 /// `inside`: whether the term is a part of a triple term, where every text needs quotes.
 fn write(term: &Term, prefixes: &Prefixes, inside: bool) -> String {
     let text = |lexical: &str| if inside { quoted(lexical) } else { text(lexical, prefixes) };

@@ -1,7 +1,6 @@
 //! Writes rows as a table of text, as Fuseki does for `output=text`. The first rows set the widths of the columns.
 
-use crate::prefixes::Prefixes;
-use crate::readable::readable;
+use crate::readable::in_quotes;
 use beam_wire::Term;
 use std::io::{self, Write};
 
@@ -25,9 +24,7 @@ impl<W: Write> Table<W> {
     }
 
     pub fn write(&mut self, row: &[Option<Term>]) -> io::Result<()> {
-        let text =
-            |term: &Option<Term>| term.as_ref().map_or_else(String::new, |term| readable(term, &Prefixes::default()));
-        let cells = Vec::from_iter(row.iter().map(text));
+        let cells = Vec::from_iter(row.iter().map(|term| term.as_ref().map_or_else(String::new, in_quotes)));
         if self.waiting.is_empty() {
             return self.line(&cells);
         }

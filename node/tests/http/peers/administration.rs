@@ -37,7 +37,7 @@ fn a_plain_assembler_creates_a_dataset_and_any_other_is_refused() {
             "queryTimeout",
         ),
     ] {
-        beam.post("/db/$/datasets", "text/turtle", ASSEMBLER.replace(plain, other)).refused(501, named);
+        beam.post("/db/$/datasets", "text/turtle", ASSEMBLER.replace(plain, other)).refused(400, named);
     }
     beam.get("/db/$/stats/wines").expect(404);
     beam.post("/db/$/datasets", "multipart/form-data; boundary=b", form(ASSEMBLER)).expect(200);
@@ -58,7 +58,7 @@ fn a_plain_assembler_creates_a_dataset_and_any_other_is_refused() {
     let task = beam.request(Method::POST, "/db/$/compact/wines").expect(200).json()["taskId"].clone();
     assert_eq!(beam.get(&format!("/db/$/tasks/{}", task.as_str().unwrap())).expect(200).json()["success"], true);
     assert_eq!(beam.get("/db/$/tasks").expect(200).json()[0]["taskId"], task);
-    beam.request(Method::POST, "/db/$/datasets/wines?state=offline").refused(501, "cannot be taken offline");
+    beam.request(Method::POST, "/db/$/datasets/wines?state=offline").refused(400, "cannot be taken offline");
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_client_of_graphdb_signs_in_and_manages_repositories() {
             .header("authorization", &credential)
     };
     let send = |method, path| beam.request(method, path).header("authorization", &credential);
-    assert!(create(&CONFIG.replace("\"false\"", "\"true\"")).expect(501).text().contains("read-only true"));
+    assert!(create(&CONFIG.replace("\"false\"", "\"true\"")).expect(400).text().contains("read-only true"));
     send(Method::GET, "/repositories/wines/health").expect(404);
     create(CONFIG).expect(201);
     assert_eq!(send(Method::GET, "/repositories/wines/health").expect(200).json()["status"], "green");

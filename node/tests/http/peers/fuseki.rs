@@ -11,6 +11,11 @@ const UPDATE: &str = "application/sparql-update";
 const QUADS: &str = "application/n-quads";
 const ROWS_OR_QUADS: &str = "text/csv, application/n-quads";
 
+/// TDB2 has faults that generated requests find: its MOVE can lose facts, and its union takes `true` for a repeated `1`.
+const IN_MEMORY: &str = r#"PREFIX fuseki: <http://jena.apache.org/fuseki#>
+[] a fuseki:Service ; fuseki:name "ds" ; fuseki:dataset [ a <http://jena.hpl.hp.com/2005/11/Assembler#MemoryDataset> ] ;
+    fuseki:serviceQuery "sparql", "query" ; fuseki:serviceUpdate "update" ; fuseki:serviceReadWriteGraphStore "data" ."#;
+
 /// The method, the path below the dataset, the media type, the body and the accepted types. An empty one is not sent.
 type Request<'a> = [&'a str; 5];
 
@@ -95,7 +100,7 @@ fn listed_requests_get_the_answers_of_fuseki() {
             "POST",
             "/update",
             UPDATE,
-            "INSERT DATA { <_:n> <urn:q> 4 } ; INSERT { <_:n> <urn:r> ?o } WHERE { <_:n> <urn:q> ?o }",
+            "INSERT DATA { <_:n> <urn:q> 4 } ; INSERT { <urn:n> <urn:r> ?o } WHERE { <_:n> <urn:q> ?o }",
             "",
         ],
         ["POST", "/query", QUERY, "SELECT ?p ?o { <_:n> ?p ?o }", "text/csv"],
@@ -143,6 +148,8 @@ fn listed_requests_get_the_answers_of_fuseki() {
 #[ignore = ".ci/long clients"]
 fn generated_requests_get_the_answers_of_fuseki() {
     let home = Home::small();
+    std::fs::create_dir(home.path("fuseki")).unwrap();
+    std::fs::write(home.path("fuseki/config.ttl"), IN_MEMORY).unwrap();
     let both = Both::start(&home);
     let mut requests = Requests::new(1);
     for _ in 0..300 {

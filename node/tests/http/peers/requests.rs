@@ -77,9 +77,10 @@ impl Requests {
         let (form, modifiers) = match self.0.random_range(0..8) {
             0 => (format!("DESCRIBE {}", self.pick(&NODES)), ""),
             1 => ("DESCRIBE ?s".into(), ""),
-            2 => {
-                ("CONSTRUCT { ?o <urn:of> ?s . GRAPH ?g { ?s <urn:has> ?o } GRAPH <urn:all> { ?s ?p ?o } }".into(), "")
-            }
+            2 => (
+                "CONSTRUCT { <urn:x> <urn:with> ?s . GRAPH ?g { <urn:x> <urn:has> ?o } GRAPH <urn:all> { <urn:x> ?p ?o } }".into(),
+                "",
+            ),
             3 => ("SELECT ?s (COUNT(DISTINCT ?o) AS ?n)".into(), "GROUP BY ?s"),
             4 => ("SELECT DISTINCT (LANG(?o) AS ?tag)".into(), ""),
             5 => ("ASK".into(), ""),

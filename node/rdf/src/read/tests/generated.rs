@@ -47,7 +47,9 @@ fn generated_documents_have_the_facts_that_jena_finds() {
     const DOCUMENTS: u64 = 3000;
     let home = tempfile::tempdir().unwrap();
     let of_seed = |seed| {
-        let xml = (format!("{seed}.rdf"), Format::RdfXml, xml::document(seed, Writing::WithLiterals));
+        // Java's parser loses the characters above U+FFFF of an entity.
+        let text = xml::document(seed, Writing::ForJena).replace('😀', "字");
+        let xml = (format!("{seed}.rdf"), Format::RdfXml, text);
         [xml, (format!("{seed}.jsonld"), Format::JsonLd, jsonld::document(seed))]
     };
     let documents = Vec::from_iter((0..DOCUMENTS).flat_map(of_seed));

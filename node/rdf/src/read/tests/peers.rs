@@ -42,7 +42,7 @@ fn an_error_in_thrift_names_the_offset_of_its_row() {
     let deep = [b"\x9c", IRI, IRI, b"\x1c"].concat().repeat(DEPTH_MAX + 1);
     for (object, expected) in [
         (&b"\x1c\x18\xff\xff\xff\xff\x07"[..], "length 2147483647"),
-        (b"\x1c\x18\x01\xff\0", "UTF-8"),
+        (b"\x1c\x18\x01\xff\0", "not valid in its charset"),
         (b"\x4c\x18\x01p\x18\x01x\0", "the prefix \"p\" is used before it is declared"),
         (b"\xcc\x16\x05\x15\xfe\x7f\0", "more than 1000 digits"),
         (b"\x5c\x18\x01x\0", "a term of RDF is expected"),

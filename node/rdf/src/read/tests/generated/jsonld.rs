@@ -148,6 +148,10 @@ impl Writer {
         if node.contains_key("@reverse") {
             node.remove("reverse");
         }
+        // Jena expands `@graph` without the context of the type, against step 13.4.5 of the Expansion Algorithm.
+        if node.iter().any(|(key, value)| key.ends_with("type") && value.to_string().contains("Spreading")) {
+            node.remove("@graph");
+        }
         node
     }
 

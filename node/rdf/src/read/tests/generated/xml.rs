@@ -11,6 +11,7 @@ const REFERENCES: [&str; 9] = ["", "#f", "g", "../h", "./i/../j", "/k", "?l", "h
 const BASES: [&str; 6] = ["", "sub/", "../up/file", "/root/", "http://other.example/x/y", "//third.example/z/"];
 const TEXTS: [&str; 7] =
     ["text", " two  words ", "a<b>&c", "\"quoted\" 'twice'", "100% é😀", "line\nand\ttab", "a]]>b"];
+const PROPERTIES: [&str; 4] = ["rdf:li", "e:p", "e:q.é", "rdf:value"];
 const LITERALS: [&str; 4] = ["", "a &amp; b", "<b>bold</b> text", "<e:i a=\"1\" b=\"2\"><e:j>x</e:j></e:i>"];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub enum Writing {
     /// With entities, defaults of attributes, comments, CDATA sections, relative bases and old names.
     Disguised,
     /// As much of that as Jena reads, and XML literals.
-    WithLiterals,
+    ForJena,
 }
 
 struct Writer {
@@ -42,7 +43,9 @@ pub fn document(seed: u64, writing: Writing) -> String {
         Writer { tree, style, writing, declarations: Vec::new(), repeated: String::new(), names: 0, ids: 0 };
     let namespaces =
         format!("{}{}", writer.attribute("xmlns:rdf", RDF), writer.attribute("xmlns:e", "http://e.example/"));
-    let (scope, base) = writer.scope(&Url::parse(BASE).unwrap());
+    // Jena applies a relative base of the root three times.
+    let base = Url::parse(BASE).unwrap();
+    let (scope, base) = if writing == Writing::ForJena { (String::new(), base) } else { writer.scope(&base) };
     let nodes = String::from_iter((0..writer.tree.random_range(1..4)).map(|_| writer.node(&base, 3)));
 
     writer.declarations.shuffle(&mut writer.style);
@@ -173,7 +176,7 @@ impl Writer {
             attributes += &self.attribute("e:title", text);
         }
         // oxrdfxml overlooks a type that is the only attribute of a property.
-        if self.tree.random_bool(0.2) && (self.writing == Writing::WithLiterals || !attributes.is_empty()) {
+        if self.tree.random_bool(0.2) && (self.writing == Writing::ForJena || !attributes.is_empty()) {
             attributes += &self.reference("rdf:type");
         }
         attributes
@@ -187,7 +190,7 @@ impl Writer {
             3 => self.label(),
             _ => String::new(),
         };
-        attributes += &self.described();
+        let described = self.described();
         let name = match self.pick(&["rdf:Description", "e:Class", "rdf:Seq", "Own", "e:Marked"]) {
             "Own" => {
                 attributes += &self.attribute("xmlns", "http://default.example/");
@@ -205,16 +208,17 @@ impl Writer {
             }
             name => name,
         };
-        let element = format!("<{name}{attributes}>{}</{name}>", self.properties(&base, depth));
+        // Jena overlooks the attributes after `rdf:type`.
+        let element = format!("<{name}{attributes}{described}>{}</{name}>", self.properties(&PROPERTIES, &base, depth));
         self.perhaps_entity(element) + "\n"
     }
 
-    fn properties(&mut self, base: &Url, depth: usize) -> String {
-        (0..self.tree.random_range(0..=depth)).map(|_| self.property(base, depth - 1) + "\n  ").collect()
+    fn properties(&mut self, names: &[&'static str], base: &Url, depth: usize) -> String {
+        (0..self.tree.random_range(0..=depth)).map(|_| self.property(names, base, depth - 1) + "\n  ").collect()
     }
 
-    fn property(&mut self, outer: &Url, depth: usize) -> String {
-        let name = self.pick(&["e:p", "e:q.é", "rdf:li", "rdf:value"]);
+    fn property(&mut self, names: &[&'static str], outer: &Url, depth: usize) -> String {
+        let name = self.pick(names);
         let (mut attributes, base) = self.scope(outer);
         if self.tree.random_bool(0.1) {
             attributes += &self.id();
@@ -225,12 +229,18 @@ impl Writer {
             3 => (self.reference("rdf:resource") + &self.described(), String::new()),
             4 => (self.label(), String::new()),
             5 => (self.described(), String::new()),
-            6 => (self.attribute("rdf:parseType", "Resource"), self.properties(&base, depth)),
+            6 => {
+                // Jena goes on with the numbers of the outer node for `rdf:li`.
+                let names = &PROPERTIES[usize::from(self.writing == Writing::ForJena)..];
+                (self.attribute("rdf:parseType", "Resource"), self.properties(names, &base, depth))
+            }
             7 => {
-                let members = (0..self.tree.random_range(0..4)).map(|_| self.node(&base, depth)).collect();
+                // Jena reifies no statement about an empty list.
+                let fewest = usize::from(self.writing == Writing::ForJena);
+                let members = (0..self.tree.random_range(fewest..4)).map(|_| self.node(&base, depth)).collect();
                 (self.attribute("rdf:parseType", "Collection"), members)
             }
-            8 if self.writing == Writing::WithLiterals => {
+            8 if self.writing == Writing::ForJena => {
                 let literal = self.pick(&LITERALS);
                 (self.attribute("rdf:parseType", "Literal"), self.perhaps_entity(literal.into()))
             }
