@@ -1,6 +1,8 @@
 // Runs RDF4J's suite for repositories through HTTPRepository: java Rdf4jSuite URL [PATTERN]
 // It prints one line for each test: passed, skipped or failed, its name, and the reason of a failure.
 
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
 import java.io.File;
 import java.io.IOException;
 import java.net.URI;
@@ -23,6 +25,7 @@ import org.junit.platform.launcher.TestExecutionListener;
 import org.junit.platform.launcher.TestIdentifier;
 import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
 import org.junit.platform.launcher.core.LauncherFactory;
+import org.slf4j.LoggerFactory;
 
 public class Rdf4jSuite implements TestExecutionListener {
     static final String STORE = "[ c:sail.type 'openrdf:MemoryStore' ]";
@@ -32,6 +35,8 @@ public class Rdf4jSuite implements TestExecutionListener {
     static String server;
 
     public static void main(String[] arguments) throws Exception {
+        // Without a configuration, Logback prints every byte of every request.
+        ((Logger) LoggerFactory.getLogger(Logger.ROOT_LOGGER_NAME)).setLevel(Level.OFF);
         server = arguments[0];
         String pattern = arguments.length > 1 ? arguments[1] : "";
         OptimisticIsolationTest.setRepositoryFactory(new HTTPRepositoryFactory() {

@@ -277,6 +277,16 @@ class Loads(unittest.TestCase):
         self.assertIn("x%7Cy", findings.repairs[0])
         self.assertTrue(db.query(f"ASK {{ GRAPH <{graph}> {{ ?one <urn:e/by> 'é', <urn:e/x%7Cy> }} }}"))
 
+    def test_literals_can_have_the_form_of_tdb2(self) -> None:
+        graph = new_iri()
+        database().load(data="<urn:a> <urn:p> 007 .", graph=graph, format="ttl", literals="tdb2")
+        self.assertTrue(database().query(f"ASK {{ GRAPH <{graph}> {{ ?s ?p 7 }} }}"))
+
+    def test_a_tag_that_lang_never_returns_is_a_warning(self) -> None:
+        with self.assertLogs("beam_rdf", "WARNING") as logged:
+            database().query("ASK { ?s ?p ?o FILTER(LANG(?o) = 'en-GB') }")
+        self.assertIn("LANGMATCHES", logged.output[0])
+
     def test_a_mistake_early_in_a_large_file_is_reported(self) -> None:
         graph = new_iri()
         with self.assertRaises(beam_rdf.ParseError) as raised:

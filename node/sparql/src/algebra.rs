@@ -525,7 +525,7 @@ impl Expression {
 pub(crate) const QUOTED: &str = "*";
 
 impl TermPattern {
-    /// Whether this stands for the reifier of a quoted triple, in a template of SPARQL-star. The triple with `rdf:reifies` precedes all
+    /// Whether this stands for the reifier of a quoted triple, in SPARQL-star. The triple with `rdf:reifies` precedes all
     /// others that have the term.
     pub fn is_quoted(&self) -> bool {
         match self {

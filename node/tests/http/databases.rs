@@ -52,7 +52,7 @@ fn datasets_are_created_and_listed(beam: &Server) {
     assert_eq!(create(beam, "shop").expect(409).json()["code"], "database_exists");
     create(beam, "a%20b").refused(400, "invalid database name \"a b\"");
     beam.post(DATASETS, FORM, "dbName=other&dbType=csv").refused(400, "dbType");
-    beam.post(DATASETS, TURTLE, "[] <urn:name> 'other' .").refused(415, "assembler");
+    beam.post(DATASETS, TURTLE, "[] <urn:name> 'other' .").refused(400, "exactly one service");
     drop_database(beam, "default").refused(400, "default");
     drop_database(beam, "nowhere").refused(404, "no database `nowhere`");
 

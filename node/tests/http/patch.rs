@@ -7,7 +7,7 @@ use reqwest::Method;
 use reqwest::blocking::RequestBuilder;
 use serde_json::{Value, json};
 use std::fs;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::path::PathBuf;
 
@@ -286,15 +286,17 @@ fn invalid_rows_are_skipped_on_request_and_stored_ones_are_copied(site: &Site) {
     site.home.run("load --database odd --blank-nodes keep --compare --skip-invalid odd.nq").unwrap();
 }
 
-/// Serves the files of a directory below `/log/`, until the test ends.
+/// Serves the files of a directory below `/log/`, and the file `rpc` as `/$/rpc`, until the test ends.
 fn serve_files(directory: PathBuf) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/log", listener.local_addr().unwrap());
     std::thread::spawn(move || {
         for mut socket in listener.incoming().map(Result::unwrap) {
-            let head =
-                Vec::from_iter(BufReader::new(&socket).lines().map(Result::unwrap).take_while(|line| !line.is_empty()));
-            let file = head[0].split(' ').nth(1).unwrap().strip_prefix("/log/").unwrap();
+            let mut request = BufReader::new(&socket);
+            let head = Vec::from_iter(request.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()));
+            let file = head[0].split(' ').nth(1).unwrap().trim_start_matches("/log/").trim_start_matches("/$/");
+            let length = head.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+            io::copy(&mut request.take(length.unwrap_or(0)), &mut io::sink()).unwrap();
             let (status, body) =
                 fs::read_to_string(directory.join(file)).map_or((404, String::new()), |body| (200, body));
             let head = format!("HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", body.len());
@@ -308,6 +310,8 @@ fn a_patch_log_is_followed_across_a_gap(site: &Site) {
     site.database("delta");
     let command = format!("patch --database delta {}", serve_files(site.home.path("delta")));
     site.fails(&command, "has no patch 1");
+    site.append("delta/rpc", r#"{"array": [{"name": "log", "max_version": 0}]}"#);
+    assert_eq!(site.json(&command)["inserts"], 0);
 
     site.append("delta/1", step(1));
     site.append("delta/3", step(2));

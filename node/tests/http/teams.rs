@@ -62,6 +62,21 @@ fn a_weaker_level_ignores_what_queries_have_read() {
 }
 
 #[test]
+fn a_weaker_level_takes_an_update_that_only_inserts_for_a_query() {
+    let home = Home::small();
+    let beam = home.dev();
+    for (level, status) in [("SNAPSHOT_READ", 200), ("SNAPSHOT", 200), ("SERIALIZABLE", 409)] {
+        beam.update("DROP ALL ; INSERT DATA { <urn:a> a <urn:Order> ; <urn:price> 1 }").expect(204);
+        let transaction = beam.begin("none", &format!("isolation-level={level}"));
+        transaction.update("INSERT { ?s <urn:billed> ?n } WHERE { ?s a <urn:Order> ; <urn:price> ?n }").expect(204);
+        transaction.query("ASK { <urn:a> <urn:billed> 1 }").expect(200);
+        beam.update("INSERT DATA { <urn:b> a <urn:Order> ; <urn:price> 2 }").expect(204);
+        assert_eq!(transaction.commit(), status, "{level}");
+        assert_eq!(beam.query("SELECT ?n { ?s <urn:billed> ?n }").rows(), if status == 200 { "1" } else { "" });
+    }
+}
+
+#[test]
 fn no_level_loses_an_update_or_breaks_a_shape() {
     let home = Home::small();
     let root = home.token("root --role admin");

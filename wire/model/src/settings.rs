@@ -246,7 +246,7 @@ pub enum Isolation {
     /// The commit has a conflict if another transaction has changed what its queries or its updates have read.
     #[default]
     Serializable,
-    /// Only the reads of its updates count.
+    /// Only the reads of its updates that delete count.
     Snapshot,
     /// The same, and after a conflict its updates run again at the latest version, unless a query has seen their changes.
     ReadCommitted,

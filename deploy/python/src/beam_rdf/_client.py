@@ -37,7 +37,7 @@ from ._failover import Gateways, Kind, Request, rounds
 from ._gateway import Body, Response
 from ._patch import Change
 from ._quads import Iris, Layout, Predicates, Rows
-from ._reading import BlankNodes, Contexts, Findings, OddTerms, Reading
+from ._reading import BlankNodes, Contexts, Findings, Literals, OddTerms, Reading
 from ._result import Result, Row
 from ._statement import At, Options, Parameters, Statement
 from ._transaction import Isolation, Service, Transaction
@@ -160,8 +160,13 @@ class Client:
             has_bindings=bool(statement.terms),
             reads_recent=options.fields.get("at") == ["recent"],
         )
+
+        def read_with_notice(response: Response) -> T:
+            _notice.warn(response)
+            return read(response)
+
         with statement.expansion.locating_errors():
-            return self._gateways.call(request, read)
+            return self._gateways.call(request, read_with_notice)
 
     def update(
         self,
@@ -209,6 +214,7 @@ class Client:
         skip_invalid: bool = False,
         odd_terms: OddTerms = "refuse",
         blank_nodes: BlankNodes | None = None,
+        literals: Literals = "written",
     ) -> Loaded:
         """Adds RDF as one transaction, and applies it once however often it has to be sent.
 
@@ -218,7 +224,7 @@ class Client:
 
         The other arguments are the options of `beam load`. `contexts` maps the URLs of JSON-LD contexts to files.
         """
-        reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes)
+        reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes, literals)
         if graph is not None:
             target = ("graph", _terms.checked_iri(graph))
         else:

@@ -1,4 +1,4 @@
-"""The hints that a gateway adds to its response to an update."""
+"""The hints that a gateway adds to its response."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ _MESSAGES = {
         "Matching facts in a named graph were not deleted: a DELETE without GRAPH changes only the stored default graph. "
         "Write GRAPH ?g { ... } around its triples and its pattern, or use the option delete-from-all-graphs."
     ),
+    "language_case": "LANG returns tags in lower case, so a comparison with capitals is never true. Use LANGMATCHES.",
 }
 
 
@@ -17,7 +18,7 @@ def warn(response: Response, message: str | None = None) -> str | None:
     """Logs and returns the notice of a response, if it has one. `message` is the gateway's own text for it."""
     code = response.headers.get("Beam-Notice")
     if message is None and code is not None:
-        message = _MESSAGES.get(code, f"The gateway has answered the update with the notice {code}.")
+        message = _MESSAGES.get(code, f"The gateway has answered with the notice {code}.")
     if message is not None:
         LOG.warning("%s", message)
     return message

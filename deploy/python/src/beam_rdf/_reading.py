@@ -9,6 +9,7 @@ from typing import Any, Literal, Union
 
 OddTerms = Literal["refuse", "repair", "keep"]
 BlankNodes = Literal["keep", "jena"]
+Literals = Literal["written", "tdb2"]
 Contexts = Mapping[str, Union[str, "os.PathLike[str]"]]
 
 
@@ -22,6 +23,7 @@ class Reading:
     skip_invalid: bool
     odd_terms: OddTerms
     blank_nodes: BlankNodes | None
+    literals: Literals
 
     def parameters(self) -> list[tuple[str, str]]:
         """Leaves out the defaults, so that a plain load works with any gateway."""
@@ -32,6 +34,7 @@ class Reading:
             "skip-invalid": "true" if self.skip_invalid else None,
             "odd-terms": None if self.odd_terms == "refuse" else self.odd_terms,
             "blank-nodes": self.blank_nodes,
+            "literals": None if self.literals == "written" else self.literals,
         }
         return [(name, value) for name, value in values.items() if value is not None]
 

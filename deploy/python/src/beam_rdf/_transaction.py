@@ -34,7 +34,7 @@ from ._failover import Gateways, Kind, Request, settles_outcome
 from ._gateway import Body, Response
 from ._patch import Change
 from ._quads import Batch, Iris, Layout, Predicates, Rows
-from ._reading import BlankNodes, Contexts, Findings, OddTerms, Reading
+from ._reading import BlankNodes, Contexts, Findings, Literals, OddTerms, Reading
 from ._result import Result
 from ._statement import Options, Parameters, Statement
 from ._version import Version
@@ -158,9 +158,10 @@ class Transaction:
         skip_invalid: bool = False,
         odd_terms: OddTerms = "refuse",
         blank_nodes: BlankNodes | None = None,
+        literals: Literals = "written",
     ) -> Findings:
         """Adds RDF, with the arguments of `Client.load`. With `graph`, the format must be Turtle, N-Triples or RDF/XML."""
-        reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes)
+        reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes, literals)
         # The protocol would move the facts of other graphs into `graph`, where `Client.load` refuses them.
         content = _upload.Content.ANY if graph is None else _upload.Content.TRIPLES
         with self._step(), _upload.opened(file, data, format, contexts, content) as upload:

@@ -90,7 +90,7 @@ impl Transaction {
         search(writes, self.id, &self.database.sources.database.name, origin.deadline).await?.1.ok_or_else(not_open)
     }
 
-    /// Adds what the queries have read to the read set, if the level asks for that. Returns whether the steps may be planned again.
+    /// Gives the draft the read set that the level asks for. Returns whether the steps may be planned again.
     async fn isolate(&self, progress: &mut Progress, deadline: Instant) -> Result<bool, CallError> {
         let Some(seen) = lock(&self.queried).reads() else { return Ok(true) };
         let isolation = match self.isolation {
@@ -102,8 +102,11 @@ impl Transaction {
             }
         };
         match isolation {
-            Isolation::ReadCommitted => Ok(!lock(&self.queried).has_seen_updates),
-            Isolation::Snapshot => Ok(false),
+            Isolation::ReadCommitted if !lock(&self.queried).has_seen_updates => Ok(true),
+            Isolation::ReadCommitted | Isolation::Snapshot => {
+                progress.draft.forget_reads_of_inserts();
+                Ok(false)
+            }
             _ => {
                 progress.draft.add_reads(&seen);
                 Ok(false)
@@ -165,7 +168,8 @@ impl Committing<'_> {
             Some(ahead) => {
                 (parts, clears) = (parts.after(ahead.facts), ahead.clears);
                 let (large, held) = draft.take_large();
-                (large, draft.reads().hashes_for(database.writes.format.conflicts(at.epoch)), held)
+                let reads = draft.reads(self.rights, &database.updates.env);
+                (large, reads.hashes_for(database.writes.format.conflicts(at.epoch)), held)
             }
             None if draft.is_empty() => return Ok(Plan::Nothing(at)),
             None => {

@@ -8,7 +8,7 @@
 //!
 //! What it promises:
 //! - all steps read one version, and the commit has a conflict if anything that they have read has changed since. At a weaker
-//!   [level](Isolation), the reads of queries do not count;
+//!   [level](Isolation), the reads of queries, and of updates that only insert, do not count;
 //! - the commit is refused unless all steps are within the rights that its user has then;
 //! - a step that writes is applied whole, or ends the transaction;
 //! - a commit that is repeated, on any node, has the outcome of the first one;

@@ -26,6 +26,8 @@ pub struct Draft {
     unwritten: Arc<Unwritten>,
     pub(super) streamed: Vec<StreamedMap>,
     reads: Reads,
+    /// The reads of the updates that only insert. They are apart, because a weaker level of isolation counts them as those of queries.
+    reads_of_inserts: Reads,
     written: Written,
 }
 
@@ -59,6 +61,11 @@ impl Draft {
         Box::pin(async move {
             let readable = &limits.rights.restrict(source);
             let mut all_written = std::mem::take(&mut self.written);
+            let only_inserts = matches!(step, Step::Update(update) if update.only_inserts());
+            let mut other_reads = std::mem::take(&mut self.reads_of_inserts);
+            if only_inserts {
+                std::mem::swap(&mut self.reads, &mut other_reads);
+            }
             let mut plan = Plan { unrestricted: source, ..self.resume(readable, &limits, env)? };
             let planning = async {
                 match step {
@@ -85,13 +92,22 @@ impl Draft {
             }
             meter.release()?;
             let unwritten = Arc::new(Unwritten { planned, bytes: meter.reserved(), held: Some(meter.into_held()) });
-            Ok(Draft { unwritten, streamed, reads, written: all_written })
+            let (reads, reads_of_inserts) = if only_inserts { (other_reads, reads) } else { (reads, other_reads) };
+            Ok(Draft { unwritten, streamed, reads, reads_of_inserts, written: all_written })
         })
     }
 
     /// The changes of all steps, as [`plan_update`](super::plan_update) returns them.
-    pub fn finish<'a>(self, source: &'a dyn Source, limits: Limits, env: &'a Env) -> BoxFuture<'a, Result<Changes>> {
-        Box::pin(async move { within_deadline(&limits, env, self.resume(source, &limits, env)?.finish()).await })
+    pub fn finish<'a>(
+        mut self,
+        source: &'a dyn Source,
+        limits: Limits,
+        env: &'a Env,
+    ) -> BoxFuture<'a, Result<Changes>> {
+        Box::pin(async move {
+            self.reads = self.reads(&limits.rights, env);
+            within_deadline(&limits, env, self.resume(source, &limits, env)?.finish()).await
+        })
     }
 
     /// Takes the changes of all steps for parts of the log, with their memory. What the steps have read and where they have written stays.
@@ -102,8 +118,16 @@ impl Draft {
     }
 
     /// What the steps have read, and what was added to that.
-    pub fn reads(&self) -> &Reads {
-        &self.reads
+    pub fn reads(&self, rights: &Rights, env: &Env) -> Reads {
+        let mut reads = self.reads.clone();
+        reads.continue_with(rights, env.sizes());
+        reads.merge(&self.reads_of_inserts);
+        reads
+    }
+
+    /// Lets the commit succeed even if the WHERE of an update that only inserts has other rows by then.
+    pub fn forget_reads_of_inserts(&mut self) {
+        self.reads_of_inserts = Reads::default();
     }
 
     /// Adds what queries have read.
@@ -113,7 +137,8 @@ impl Draft {
 
     /// Whether a caller with these rights could have made the same steps.
     pub fn is_within(&self, rights: &Rights) -> bool {
-        self.written.iter().all(|graphs| rights.may_write(*graphs)) && self.reads.is_within(rights)
+        self.written.iter().all(|graphs| rights.may_write(*graphs))
+            && [&self.reads, &self.reads_of_inserts].iter().all(|reads| reads.is_within(rights))
     }
 
     /// Whether a step has written into one of those two graphs.

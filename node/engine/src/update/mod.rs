@@ -109,6 +109,13 @@ impl Update {
     pub fn needs_read(&self) -> bool {
         self.operations.iter().any(reads)
     }
+
+    fn only_inserts(&self) -> bool {
+        self.operations.iter().all(|operation| match operation {
+            Operation::Modify(modify) => modify.delete.is_empty(),
+            other => matches!(other, Operation::InsertData(_)),
+        })
+    }
 }
 
 /// Plans an update at the source's version.

@@ -2,11 +2,12 @@
 
 use super::Parser;
 use super::triples::Template;
-use crate::algebra::{Element, Expression, Pattern, Values};
+use crate::algebra::{Element, Expression, Name, Pattern, TriplePattern, Values};
 use crate::error::{Fault, Read};
 use crate::place;
 use crate::tokens::{Kind, Token};
 use crate::words::{self, MODIFIERS, PATTERNS};
+use oxrdf::vocab::rdf;
 use oxrdf::{BlankNode, Term, Variable};
 use std::collections::HashSet;
 use std::mem::take;
@@ -67,6 +68,7 @@ impl<'t> Parser<'t> {
         }
         self.end_triples();
         self.elements.shrink_to_fit();
+        conditions.extend(self.elements.iter().flat_map(without_links));
         Ok((Pattern::sequence(take(&mut self.elements)), conditions))
     }
 
@@ -226,4 +228,16 @@ impl<'t> Parser<'t> {
             _ => Ok(Some(self.term("a value")?.ground().expect("the template of VALUES allows only such terms"))),
         }
     }
+}
+
+/// In RDF-star, `<< s p o >> ?p ?o` finds the annotations. These conditions keep it from finding the reifier's link, too.
+fn without_links(element: &Element) -> impl Iterator<Item = Expression> {
+    let triples = if let Element::Join(Pattern::Triples(triples)) = element { &triples[..] } else { &[] };
+    triples.iter().filter_map(|TriplePattern { subject, predicate, .. }| match predicate {
+        Name::Variable(predicate) if subject.is_quoted() => {
+            let terms = vec![Expression::Variable(predicate.clone()), Expression::Iri(rdf::REIFIES.into())];
+            Some(Expression::call("sameTerm", terms).negated())
+        }
+        _ => None,
+    })
 }

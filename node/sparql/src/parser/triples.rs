@@ -243,7 +243,7 @@ impl Parser<'_> {
             Some(Template::DELETE_WHERE) if is_quoted => {
                 Ok(TermPattern::Variable(Variable::new_unchecked(self.make_quoted_name())))
             }
-            Some(Template::INSERT | Template::INSERT_DATA | Template::DELETE | Template::DELETE_DATA) if is_quoted => {
+            None | Some(Template::INSERT | Template::INSERT_DATA | Template::DELETE | Template::DELETE_DATA) if is_quoted => {
                 Ok(TermPattern::Blank(BlankNode::new_unchecked(self.make_quoted_name())))
             }
             Some(Template { name, blanks: false, .. }) if name.starts_with("DELETE") => Err(self.wrong(format!(

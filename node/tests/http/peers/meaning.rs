@@ -197,6 +197,16 @@ fn rdf4j_has_its_prefixes_its_default_graph_and_the_escapes_of_java() {
 }
 
 #[test]
+fn rdf4j_finds_the_annotations_of_a_quoted_triple_without_its_link() {
+    let home = Home::small();
+    let beam = home.dev();
+    update(&beam, STATEMENTS, "INSERT DATA { << <urn:a> <urn:p> 1 >> <urn:by> <urn:ann> }").expect(204);
+    let text = "SELECT ?p { << ?s <urn:p> 1 >> ?p ?o }";
+    assert_eq!(query(&beam, RDF4J, text).rows(), "urn:by");
+    assert!(query(&beam, OWN, text).rows().contains("reifies"));
+}
+
+#[test]
 fn a_whole_graph_has_no_inferred_facts_and_the_default_ruleset_no_blank_classes() {
     let home = Home::small();
     let beam = home.dev();

@@ -70,7 +70,7 @@ fn an_error_names_the_offset_of_its_record() {
         (&[b"BRDF\0\0\0\x01\x02\0\0\0\x01\xd8\0"], "byte 8: a string has half of a surrogate pair"),
         (&[HEADER, b"\x02\x00\x09"], "byte 16: 9 is no kind of record"),
         (&[HEADER, b"\x02\x01\xff"], "byte 14: a string is not valid"),
-        (&[HEADER, b"\x02\x80\x80\x80\x80\x80\x00"], "more than five bytes"),
+        (&[HEADER, b"\x02\x80\x80\x80\x80\x80\x00"], "more than 5 bytes"),
         (&[HEADER, b"\x01\x06\x05"], "the value 5 is used before it is declared"),
         (&[HEADER, b"\x01\x01\x01a"], "invalid IRI \"a\""),
         (&[HEADER, b"\x01", IRI, IRI, b"\x01\x03a:%\x00\x7f"], "byte 14: \"a:%\" is not a valid IRI"),
