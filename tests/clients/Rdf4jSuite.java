@@ -30,6 +30,8 @@ import org.slf4j.LoggerFactory;
 public class Rdf4jSuite implements TestExecutionListener {
     static final String STORE = "[ c:sail.type 'openrdf:MemoryStore' ]";
     static final String INFERENCER = "[ c:sail.type 'rdf4j:SchemaCachingRDFSInferencer' ; c:delegate " + STORE + " ]";
+    /** It needs more than 100,000 answers in a minute, and goes on after that time. */
+    static final String FOR_LOCAL_STORES = "getAllStatements()";
     static final HttpClient HTTP = HttpClient.newHttpClient();
     static final AtomicInteger MADE = new AtomicInteger();
     static String server;
@@ -47,7 +49,8 @@ public class Rdf4jSuite implements TestExecutionListener {
         });
 
         var classes = Arrays.stream(Rdf4jSuite.class.getDeclaredClasses()).map(DiscoverySelectors::selectClass).toList();
-        PostDiscoveryFilter wanted = test -> FilterResult.includedIf(test.getUniqueId().toString().contains(pattern));
+        PostDiscoveryFilter wanted = test -> FilterResult.includedIf(
+                test.getUniqueId().toString().contains(pattern) && !test.getDisplayName().equals(FOR_LOCAL_STORES));
         var request = LauncherDiscoveryRequestBuilder.request().selectors(classes).filters(wanted).build();
         LauncherFactory.create().execute(request, new Rdf4jSuite());
         System.exit(0);

@@ -350,7 +350,7 @@ pub fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Resul
     let infers = exchange.parameters.switch("infer")?.or(exchange.parameters.switch("reasoning")?);
     let deletes_from_all = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(false);
 
-    let has_triples = request == Request::Update && (text.contains("<<") || text.contains("{|"));
+    let has_triples = text.contains("<<") || text.contains("{|");
     let dialect = Dialect {
         peer: exchange.peer(),
         has_prefixes: rdf4j::serves(exchange),

@@ -26,6 +26,8 @@ use tokio::time::Instant;
 
 /// How often a stream to another datacenter checks whether a log node of its own responds again.
 const CHECK_HOME_EVERY: Duration = Duration::from_secs(1);
+/// How long that stream then waits for its answers. The other node may be behind a link that cannot pass the proposals on.
+const ANSWERS_FROM_AWAY_WITHIN: Duration = Duration::from_secs(2);
 /// How long a log node may owe an answer before it gets a health check. It finds failed nodes of earlier versions, which
 /// don't report whether they are in contact, and nodes that report but receive nothing.
 const SILENT_MAX: Duration = Duration::from_millis(500);
@@ -325,7 +327,7 @@ impl Stream {
                 pipeline.send(next_frame(&mut self.unsent)).await?;
                 continue;
             }
-            if let Some(home) = goes_home.take_if(|_| pipeline.is_empty()) {
+            if let Some((home, _)) = goes_home.take_if(|(_, until)| pipeline.is_empty() || env.now() >= *until) {
                 return Ok(Ended::GoesHome(home));
             }
             let (owes_answers, silent_at) = (!pipeline.is_empty(), pipeline.heard() + SILENT_MAX);
@@ -340,8 +342,10 @@ impl Stream {
                     }
                     pipeline.set_heard();
                 }
-                found = &mut home, if away && goes_home.is_none() => goes_home = Some(found),
-                // Everything in flight is answered before the stream returns home.
+                found = &mut home, if away && goes_home.is_none() => {
+                    goes_home = Some((found, env.now() + ANSWERS_FROM_AWAY_WITHIN));
+                }
+                // Nothing more is sent, so that what is in flight can be answered before the stream returns home.
                 job = self.waiting.recv(), if goes_home.is_none() => {
                     let Some(job) = job else { return Ok(Ended::Done) };
                     self.unsent.push_back(job);

@@ -67,6 +67,14 @@ fn a_leader_that_commits_nothing_is_replaced_and_returns_only_when_it_is_sound()
     }
 }
 
+/// During the election, a stream of appends may turn to the old leader, which cannot pass a large entry on.
+#[test]
+fn a_large_write_does_not_wait_behind_the_thin_uplink_of_an_old_leader() {
+    for seed in [1, 4] {
+        with_large_stack(move || SimWorld::run(seed, |world| replace(world, Fault::ThinUplink)));
+    }
+}
+
 #[test]
 fn a_slow_leader_stays_if_every_other_would_be_as_slow() {
     with_large_stack(|| {

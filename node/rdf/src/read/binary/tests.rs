@@ -74,7 +74,7 @@ fn an_error_names_the_offset_of_its_record() {
         (&[HEADER, b"\x01\x06\x05"], "the value 5 is used before it is declared"),
         (&[HEADER, b"\x01\x01\x01a"], "invalid IRI \"a\""),
         (&[HEADER, b"\x01", IRI, IRI, b"\x01\x03a:%\x00\x7f"], "byte 14: \"a:%\" is not a valid IRI"),
-        (&[HEADER, b"\x01\x03\x00"], "a literal cannot be a subject"),
+        (&[HEADER, b"\x01\x03\x00", IRI, IRI], "a literal cannot be a subject"),
         (&[HEADER, b"\x01", IRI, IRI, b"\x00"], "only the graph of a statement may be null"),
         (&[HEADER, b"\x03\x00", &deep], "nested deeper"),
         (&[HEADER, b"\x7f", HEADER], "byte 14: more bytes follow the end"),
