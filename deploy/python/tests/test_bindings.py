@@ -121,6 +121,10 @@ class Kinds(unittest.TestCase):
 
 
 class ManyValues(unittest.TestCase):
+    def test_iris_that_have_lost_their_class_are_a_warning(self) -> None:
+        with self.assertWarnsRegex(BeamWarning, "look like IRIs"):
+            database().query("ASK { ?s ?p ?o }", {"o": pandas.Series(["urn:a", "http://e.example/b"])})
+
     def test_queries_answer_as_with_values(self) -> None:
         db = items()
         # `@` marks the place of VALUES.

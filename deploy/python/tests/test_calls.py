@@ -277,6 +277,11 @@ class Loads(unittest.TestCase):
         self.assertIn("x%7Cy", findings.repairs[0])
         self.assertTrue(db.query(f"ASK {{ GRAPH <{graph}> {{ ?one <urn:e/by> 'é', <urn:e/x%7Cy> }} }}"))
 
+    def test_an_encoding_is_only_for_bytes(self) -> None:
+        graph = new_iri()
+        database().load(data='<urn:a> <urn:p> "é" .', graph=graph, format="nt", encoding="latin1")
+        self.assertTrue(database().query(f"ASK {{ GRAPH <{graph}> {{ ?s ?p 'é' }} }}"))
+
     def test_literals_can_have_the_form_of_tdb2(self) -> None:
         graph = new_iri()
         database().load(data="<urn:a> <urn:p> 007 .", graph=graph, format="ttl", literals="tdb2")

@@ -27,6 +27,10 @@ def in_both_graphs(url: str | None = None) -> beam_rdf.Client:
 
 
 class Patches(unittest.TestCase):
+    def test_a_deleted_fact_needs_its_object(self) -> None:
+        with self.assertRaisesRegex(ValueError, "has no object"):
+            in_both_graphs().patch(deleted=[(*OLD[:2], None)])
+
     def test_every_kind_of_source(self) -> None:
         with tempfile.TemporaryDirectory() as directory:
             path = Path(directory, "changes.rdfp.gz")

@@ -127,17 +127,13 @@ fn date(text: &str) -> Option<String> {
 
 fn date_time(text: &str) -> Option<String> {
     let value: DateTime = text.parse().ok()?;
-    let (_, rest) = text.split_at_checked("2000-01-01T00:00:00".len())?;
+    let (to_seconds, rest) = text.split_at_checked("2000-01-01T00:00:00".len())?;
     let (fraction, zone) = rest.split_at(rest.find(['Z', '+', '-']).unwrap_or(rest.len()));
     let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
     if !YEARS.contains(&value.year()) || fraction.len() > ".123".len() {
         return None;
     }
-
-    // The value has turned the hour 24 into the next day.
-    let (year, month, day, hour, minute) = (value.year(), value.month(), value.day(), value.hour(), value.minute());
-    let (second, zone) = (&text[17..19], stored_zone(zone)?);
-    Some(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second}{fraction}{zone}"))
+    Some(format!("{to_seconds}{fraction}{}", stored_zone(zone)?))
 }
 
 /// TDB2 counts quarters of an hour, and uses the two numbers just below zero for `Z` and for no zone.
@@ -178,7 +174,7 @@ mod tests {
             ("2026-05-01T10:00:00.120Z", "dateTime", "2026-05-01T10:00:00.12Z"),
             ("2026-05-01T10:00:00.000-00:00", "dateTime", "2026-05-01T10:00:00+00:00"),
             ("2026-05-01T10:00:00.12340", "dateTime", "2026-05-01T10:00:00.12340"),
-            ("2026-12-31T24:00:00", "dateTime", "2027-01-01T00:00:00"),
+            ("2026-12-31T24:00:00.000", "dateTime", "2026-12-31T24:00:00"),
             ("007", "string", "007"),
         ] {
             assert_eq!(stored(written, datatype).as_deref().unwrap_or(written), expected, "{datatype}");

@@ -32,24 +32,41 @@ pub fn tag_use(text: &str) -> TagUse<'_> {
 
     let tokens = Vec::from_iter(tokens(text));
     let mut found = TagUse::Indifferent;
-    for (at, _) in tokens.iter().enumerate().filter(|(_, token)| token.is_word("LANG")) {
-        match compared_strings(&tokens[..at], &tokens[at + 1..]) {
-            None => found = TagUse::Other,
-            Some(strings) => {
-                if let Some(string) = strings.iter().find(|string| string.text.bytes().any(|c| c.is_ascii_uppercase()))
-                {
-                    return TagUse::Capitals(string.text);
-                }
+    // The variables that AS has given a tag so far.
+    let mut variables = HashSet::new();
+    for at in 0..tokens.len() {
+        let length = match &tokens[at..] {
+            [word, _, Token { kind: Kind::Variable, .. }, Token { text: ")", .. }, ..] if word.is_word("LANG") => 4,
+            [word, ..] if word.is_word("LANG") => {
+                found = TagUse::Other;
+                continue;
             }
+            [variable, ..] if variable.kind == Kind::Variable && variables.contains(variable.text) => 1,
+            _ => continue,
+        };
+        let (before, after) = match (&tokens[..at], &tokens[at + length..]) {
+            ([before @ .., word, _], [Token { text: ")", .. }, after @ ..]) if word.is_word("STR") => (before, after),
+            around => around,
+        };
+        if let [word, variable, ..] = after
+            && word.is_word("AS")
+        {
+            variables.insert(variable.text);
+        }
+
+        let has_capitals = |string: &&Token<'_>| string.text.bytes().any(|c| c.is_ascii_uppercase());
+        match compared_strings(before, after).map(|strings| strings.iter().find(has_capitals)) {
+            None => found = TagUse::Other,
+            Some(Some(string)) => return TagUse::Capitals(string.text),
+            Some(None) => {}
         }
     }
     found
 }
 
-/// The strings with which the LANG between these tokens is compared. None if it has another use.
+/// The strings with which the tag between these tokens is compared. None if it has another use.
 fn compared_strings<'a, 't>(before: &'a [Token<'t>], after: &'a [Token<'t>]) -> Option<&'a [Token<'t>]> {
     let is_comparison = |token: &Token<'_>| matches!(token.text, "=" | "!=");
-    let [_, Token { kind: Kind::Variable, .. }, Token { text: ")", .. }, after @ ..] = after else { return None };
     let after = after.split_first().filter(|(first, _)| first.is_word("NOT")).map_or(after, |(_, rest)| rest);
 
     let strings = match (before, after) {
@@ -174,6 +191,8 @@ mod tests {
             ("LANG(?l) NOT IN ('en', 'de')", TagUse::Indifferent),
             ("LANG(?l) IN ('en', \"de-CH\")", TagUse::Capitals("\"de-CH\"")),
             ("STRLEN(LANG(?l)) > 2 && 'EN' = LANG(?l)", TagUse::Capitals("'EN'")),
+            ("STR(LANG(?l)) = 'EN'", TagUse::Capitals("'EN'")),
+            ("EXISTS { BIND(LANG(?l) AS ?t) FILTER(?t = 'EN') }", TagUse::Capitals("'EN'")),
             ("LANG(?l) = ?tag", TagUse::Other),
             ("UCASE(LANG(?l)) = 'EN'", TagUse::Other),
             ("LANG(", TagUse::Other),

@@ -5,6 +5,7 @@ mod compare;
 mod download;
 mod found;
 mod journal;
+mod numbers;
 mod reading;
 mod summary;
 pub mod through_gateway;
@@ -27,7 +28,7 @@ use beam_client::{Client, LOADS_IN_FLIGHT, NamedLoad};
 use beam_rdf::read::{Format, Options};
 use indicatif::{ProgressBar, ProgressStyle};
 use reading::Reading;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 use summary::say_how_to_undo;
 
@@ -220,12 +221,6 @@ fn report_shapes(outcome: Result<()>) {
     if let Err(error) = outcome {
         eprintln!("warning: cannot read which shapes are in force: {error:#}");
     }
-}
-
-/// A random number for the blank nodes of a pipe. Only a regular file can be read a second time, to hash its content.
-fn number_of_pipe(path: &Path, options: &Options, env: &beam_wire::env::Env) -> Option<u64> {
-    let is_regular = std::fs::metadata(options.file_of(path)).is_ok_and(|metadata| metadata.is_file());
-    (!is_regular).then(|| env.random_u64())
 }
 
 fn progress_bar(size: Option<u64>, name: &str) -> ProgressBar {

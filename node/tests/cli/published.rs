@@ -22,6 +22,22 @@ fn json(home: &Home, arguments: &[&str]) -> Value {
 }
 
 #[test]
+fn files_with_the_same_bytes_share_no_blank_node() {
+    let home = Home::empty(BEAM).unwrap();
+    let _server = serve(&home, &[]);
+    for name in ["a", "b", "c"] {
+        write(&home, &format!("records/{name}/nodes.nt"), "_:b <urn:p> <urn:o> .");
+        write(&home, &format!("records/{name}/plain.nt"), "<urn:s> <urn:q> <urn:o> .");
+    }
+    for _ in 0..2 {
+        let loaded = home.run(&["load", "records"]);
+        assert!(loaded.status.success() && !text(&loaded).contains("has no facts"), "{}", text(&loaded));
+        assert_eq!(rows(&home, "SELECT (COUNT(*) AS ?n) { ?b <urn:p> ?o }"), "3");
+    }
+    succeeds(&home.run(&["load", "--compare", "records"]));
+}
+
+#[test]
 fn many_small_files_share_transactions_but_fail_and_resume_by_file() {
     let home = Home::empty(BEAM).unwrap();
     let _server = serve(&home, &[]);

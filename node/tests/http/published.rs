@@ -119,3 +119,21 @@ fn both_protocols_give_a_quoted_triple_the_reifier_that_a_load_gives_it() {
     beam.request(Method::DELETE, &format!("{rdf4j}?{pattern}")).expect(204);
     assert_eq!(annotations(), "1,urn:load 1,urn:turtle");
 }
+
+#[test]
+fn an_upload_that_may_be_rdf_star_says_so_unasked() {
+    let home = Home::small();
+    let beam = home.dev();
+    let twice = "<< <urn:a> <urn:p> 1 >> <urn:by> 1 . << <urn:a> <urn:p> 1 >> <urn:by> 2 .";
+    assert!(beam.post("/store?default", "text/turtle", twice).expect(200).text().contains("the option rdf-star"));
+}
+
+#[test]
+fn a_patch_repairs_a_tag_as_a_load_does() {
+    let home = Home::small();
+    let beam = home.dev();
+    let patch = |path| beam.post(path, "application/rdf-patch", "A <urn:a> <urn:p> \"x\"@en_US .");
+    patch("/store?dataset").refused(400, "odd-terms");
+    patch("/store?dataset&odd-terms=repair").expect(200);
+    assert_eq!(beam.query("SELECT (LANG(?o) AS ?tag) { ?s ?p ?o }").rows(), "en-us");
+}

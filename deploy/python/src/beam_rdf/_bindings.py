@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Union
 
 from . import _table, _terms, _warnings
-from ._cells import Cells
+from ._cells import Cells, has_texts_like_iris
 from ._expansion import Values
 from ._outline import outline
 from ._result import Result
@@ -109,7 +109,8 @@ def _term(text: str, name: str, value: object) -> str:
 def _check_role(text: str, name: str, value: object, term: str) -> None:
     if _is_text(value) and term.startswith('"') and (role := outline(text).roles.get(name)):
         raise TypeError(
-            f"?{name} is a {role}, but it is bound to the str {value!r}, which is a literal: bind IRI({str(value)!r})"
+            f"?{name} is a {role}, but it is bound to the str {value!r}, which is a literal: bind IRI({str(value)!r}). "
+            "pandas keeps an IRI only in a column with dtype=object"
         )
 
 
@@ -158,6 +159,11 @@ def _terms_of(text: str, name: str, column: Column) -> list[str]:
         if _terms.blank_nodes(term):
             raise ValueError(f"?{name} has {term} in row {row}, but VALUES takes no blank node: bind it by itself")
         terms.append(term)
+    if has_texts_like_iris(cells):
+        _warnings.warn(
+            f"?{name} is bound to texts that look like IRIs, as pandas leaves them after `groupby`: "
+            "bind [IRI(each) for each in column], or Literal(each) if they are texts"
+        )
     return terms
 
 

@@ -213,3 +213,11 @@ def _lexical_form(datatype: str, value: object) -> str:
         digits = format(Decimal(text), "f")
         return re.sub(r"\.0*$", "", digits) if is_whole else digits
     return text
+
+
+def has_texts_like_iris(cells: Cells) -> bool:
+    """Whether the first cells are written as texts, although they all look like IRIs."""
+    sample = slice(0, 100)
+    values = [value for value in cells.column.read(sample) if value is not None]
+    look_like_iris = all(type(value) is str and re.fullmatch(r"(https?://|urn:)\S+", value) for value in values)
+    return look_like_iris and any(term and term[-1] == '"' for term in cells.write(sample))

@@ -224,6 +224,8 @@ class Client:
 
         The other arguments are the options of `beam load`. `contexts` maps the URLs of JSON-LD contexts to files.
         """
+        # A `str` is sent as UTF-8, whatever its file had.
+        encoding = None if isinstance(data, str) else encoding
         reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes, literals)
         if graph is not None:
             target = ("graph", _terms.checked_iri(graph))

@@ -60,7 +60,7 @@ def patch(deleted: Rows | None, inserted: Rows | None, graph: str | None) -> Ite
     """Yields a patch of one block."""
     with document() as rows:
         rows.write("TX .\n")
-        rows.add(_quads.facts(deleted, graph), "D ")
+        rows.add(_quads.deleted_facts(deleted, graph), "D ")
         rows.add(_quads.facts(inserted, graph), "A ")
         rows.write("TC .\n")
         yield rows.body(PATCH)

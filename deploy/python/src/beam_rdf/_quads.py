@@ -10,7 +10,7 @@ from typing import Any, Optional, Union
 from urllib.parse import quote
 
 from . import _table, _terms, _warnings
-from ._cells import Cells, Declared
+from ._cells import Cells, Declared, has_texts_like_iris
 from ._table import Column, Table
 from ._terms import RDF
 
@@ -29,7 +29,6 @@ _FACT_COLUMNS: list[tuple[Hashable, ...]] = [
     ("s", "p", "o", "g"),
     (0, 1, 2, 3),
 ]
-_USUAL_IRI = re.compile(r"(https?://|urn:)\S+")
 _NOT_IN_NAME = re.compile(r"[^-.~\w]")
 _BEGINNINGS = {"subject": ("<", "_"), "predicate": ("<",), "graph": ("<", "_")}
 
@@ -78,6 +77,15 @@ def batches(rows: Rows, layout: Layout) -> Iterator[Batch]:
 def facts(rows: Rows | None, graph: str | None) -> Iterator[Batch]:
     """Yields the batches of rows that are triples or quads."""
     return batches(() if rows is None else rows, Layout(graph=graph))
+
+
+def deleted_facts(rows: Rows | None, graph: str | None) -> Iterator[Batch]:
+    """As `facts`. A missing object would delete nothing, although it looks like a pattern."""
+    for batch in facts(rows, graph):
+        quads = list(batch.quads)
+        if lacking := next((quad for quad in quads if quad[2] is None), None):
+            raise ValueError(f"the deleted fact {lacking[0]} {lacking[1]} has no object: give it, or use DELETE WHERE")
+        yield Batch([quads])
 
 
 def _iri(what: str, text: object) -> str:
@@ -186,10 +194,7 @@ def _resources(column: Column, declared: Mapping[Hashable, Declared]) -> Cells:
 def _objects(column: Column, declared: Mapping[Hashable, Declared]) -> Cells:
     """Warns of IRIs that have lost their class, as in a file of CSV or in a join of Arrow."""
     cells = Cells(column, declared.get(column.name))
-    sample = slice(0, 100)
-    values = [value for value in column.read(sample) if value is not None]
-    look_like_iris = values and all(type(value) is str and _USUAL_IRI.fullmatch(value) for value in values)
-    if look_like_iris and column.name not in declared and any(term and term[-1] == '"' for term in cells.write(sample)):
+    if column.name not in declared and has_texts_like_iris(cells):
         _warnings.warn(
             f"the column {column.name!r} is written as text, but looks like IRIs: give iris=[{column.name!r}], "
             f"or datatypes={{{column.name!r}: XSD + 'string'}} if it is text"

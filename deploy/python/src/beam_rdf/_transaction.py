@@ -161,6 +161,8 @@ class Transaction:
         literals: Literals = "written",
     ) -> Findings:
         """Adds RDF, with the arguments of `Client.load`. With `graph`, the format must be Turtle, N-Triples or RDF/XML."""
+        # A `str` is sent as UTF-8, whatever its file had.
+        encoding = None if isinstance(data, str) else encoding
         reading = Reading(base, encoding, rdf_star, skip_invalid, odd_terms, blank_nodes, literals)
         # The protocol would move the facts of other graphs into `graph`, where `Client.load` refuses them.
         content = _upload.Content.ANY if graph is None else _upload.Content.TRIPLES
@@ -213,7 +215,7 @@ class Transaction:
                 raise TypeError(
                     "a transaction takes a Change, or `deleted` and `inserted`: apply a file with the client"
                 )
-            deletes.add(_for_step(_quads.facts(deleted, graph)))
+            deletes.add(_for_step(_quads.deleted_facts(deleted, graph)))
             inserts.add(_for_step(_quads.facts(inserted, graph)))
             self._edit("DELETE", deletes.body())
             self._edit("ADD", inserts.body())

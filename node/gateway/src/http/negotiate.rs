@@ -190,6 +190,13 @@ pub fn statements(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Pro
     menu.choose(exchange)
 }
 
+/// The syntax in which a request to RDF4J's graph store wants one graph. A client of GraphDB that accepts anything expects N-Triples.
+pub fn statements_of_graph(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
+    let mut menu = of_facts(exchange);
+    menu.offers.sort_by_key(|(_, syntax)| *syntax != Syntax::Text(Format::NTriples));
+    menu.choose(exchange)
+}
+
 /// The syntax in which a request wants the facts of all graphs. Jena's RDF/JSON has no graphs.
 pub fn dataset(exchange: &Exchange<'_>) -> Result<(&'static str, Syntax), Problem> {
     of_facts(exchange).only(|syntax| syntax.has_graphs() && syntax != Syntax::RdfJson).choose(exchange)

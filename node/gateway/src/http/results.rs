@@ -66,15 +66,6 @@ pub async fn respond_with_quads(
     respond_with_facts(exchange, negotiate::dataset(exchange)?, answer, held).await
 }
 
-/// As [`respond_with_quads`], but the request may also ask for a format without graphs.
-pub async fn respond_with_statements(
-    exchange: &Exchange<'_>,
-    answer: Answer,
-    held: impl Send + 'static,
-) -> Result<Response, Problem> {
-    respond_with_facts(exchange, negotiate::statements(exchange)?, answer, held).await
-}
-
 /// Responds with a few rows that the gateway has made.
 pub fn table<const N: usize>(
     exchange: &Exchange<'_>,
@@ -94,7 +85,8 @@ pub fn graph(exchange: &Exchange<'_>, triples: Vec<[Term; 3]>) -> Result<Respons
     send_whole(exchange, media_type, Serializer::of_facts(syntax, BTreeMap::new(), &text)?, &text, triples.into_iter())
 }
 
-async fn respond_with_facts(
+/// Responds with facts, in a syntax that the caller has negotiated. `held` is kept until the response has ended.
+pub async fn respond_with_facts(
     exchange: &Exchange<'_>,
     (media_type, syntax): (&'static str, Syntax),
     answer: Answer,

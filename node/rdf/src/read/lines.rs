@@ -1,10 +1,10 @@
 //! N-Triples and N-Quads: one fact per line, so an invalid line never affects others.
 
-use super::odd_terms::{ADVICE, LONE_SURROGATES, OddTerms, READ_LENIENTLY};
+use super::odd_terms::{ADVICE, OddTerms, READ_LENIENTLY};
+use super::spelling::respelled;
 use super::text::{Place, Text};
 use super::{CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, Options, PART_BYTES, Parser, Quad, ReadError, Source};
 use super::{admit, check, check_size, nesting, plain, too_large};
-use crate::repair::without_lone_surrogates;
 use crate::{convert, star};
 use beam_wire::Term;
 use beam_wire::env::{Size, Sizes};
@@ -218,10 +218,7 @@ fn parse_leniently(
     sizes: &Sizes,
     repairs: &mut Vec<String>,
 ) -> Result<Parsed, Option<(u64, String)>> {
-    let text = if odd_terms == OddTerms::Repair { without_lone_surrogates(line) } else { line.into() };
-    if *text != *line {
-        repairs.push(LONE_SURROGATES.into());
-    }
+    let text = if odd_terms == OddTerms::Repair { respelled(line, repairs) } else { line.to_vec() };
     if let Some(text) = str::from_utf8(&text).ok().filter(|text| has_quoted_triple(text)) {
         let mut rest = text;
         let quad = parse_star(&mut rest, format, odd_terms, repairs).and_then(|quad| check_size(quad, sizes));

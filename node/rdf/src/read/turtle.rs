@@ -7,14 +7,15 @@
 mod parallel;
 
 use super::budget::{Budget, Excess, Facts, PART_MEMORY_BYTES};
-use super::odd_terms::{ADVICE, LONE_SURROGATES, OddTerms, READ_LENIENTLY};
+use super::odd_terms::{ADVICE, OddTerms, READ_LENIENTLY};
 use super::shape::{Declared, PREFIX_BYTES, Shape};
+use super::spelling::respelled;
 use super::statements::{Graph, Statements, remove_dot_segments};
 use super::text::{Place, Text};
 use super::unnamed::Unnamed;
 use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, admit, check, excerpt, nesting, star, too_large};
 use crate::convert::beginning;
-use crate::repair::{self, without_lone_surrogates};
+use crate::repair;
 use beam_wire::env::{Env, Size};
 use beam_wire::term::DEPTH_MAX;
 use oxttl::TriGParser;
@@ -194,13 +195,22 @@ impl Turtle {
         let mut found = Vec::new();
         if part.statements == 1
             && let Err(Fault::Invalid { place: at, message, .. }) = &mut parsed
-            && let Some((facts, repaired)) = surroundings.repair(text, &part)
         {
-            if self.budget.odd_terms == OddTerms::Repair {
-                found.extend(repaired.repairs.iter().map(|repair| Err(Invalid::repaired(Some(*at), repair.clone()))));
-                (parsed, aside) = (Ok(facts), repaired);
-            } else if self.budget.odd_terms == OddTerms::Refuse {
-                message.push_str(ADVICE);
+            match (surroundings.repair(text, place, &part), self.budget.odd_terms) {
+                (Ok((facts, repaired)), OddTerms::Repair) => {
+                    found.extend(
+                        repaired.repairs.iter().map(|repair| Err(Invalid::repaired(Some(*at), repair.clone()))),
+                    );
+                    (parsed, aside) = (Ok(facts), repaired);
+                }
+                (Ok(_), OddTerms::Refuse) => message.push_str(ADVICE),
+                // The first error may be about a term that can be repaired.
+                (Err(Some(Fault::Invalid { place, message: other, in_graph: false })), OddTerms::Repair)
+                    if place.line > at.line =>
+                {
+                    (*at, *message) = (place, other);
+                }
+                _ => {}
             }
         }
 
@@ -290,23 +300,20 @@ impl<'a> Surroundings<'a> {
         Surroundings { context, graph, has_graphs, budget, odd_terms }
     }
 
-    /// The facts of a statement that is invalid, if only its terms are to blame.
-    fn repair(&self, text: &[u8], part: &Part) -> Option<(Facts<'a>, Aside)> {
-        let (whole, mut aside) = (without_lone_surrogates(text), Aside::default());
-        if *whole != *text {
-            aside.repairs.push(LONE_SURROGATES.into());
-        }
-        let facts =
-            Surroundings { odd_terms: OddTerms::Repair, ..*self }.parse(&whole, Place::START, part, &mut aside).ok()?;
+    /// The facts of a statement that is invalid, if only its terms are to blame. Otherwise perhaps the fault that remains.
+    fn repair(&self, text: &[u8], place: Place, part: &Part) -> Result<(Facts<'a>, Aside), Option<Fault>> {
+        let mut aside = Aside::default();
+        let whole = respelled(text, &mut aside.repairs);
+        let facts = Surroundings { odd_terms: OddTerms::Repair, ..*self }.parse(&whole, place, part, &mut aside)?;
         if let Some(context) = &mut aside.context {
-            context.repair(&mut aside.repairs)?;
+            context.repair(&mut aside.repairs).ok_or(None)?;
         }
         if aside.repairs.is_empty() {
             // The lenient parser also takes a line end within a string, which is rather a missing quote.
-            memchr::memchr(b'\\', text)?;
+            memchr::memchr(b'\\', text).ok_or(None)?;
             aside.repairs.push(READ_LENIENTLY.into());
         }
-        Some((facts, aside))
+        Ok((facts, aside))
     }
 
     /// The facts of the part with this text, if all are valid.

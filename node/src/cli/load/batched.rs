@@ -1,12 +1,11 @@
 //! A load in many transactions, each of which may have the facts of many files. Errors and interruptions still go by file.
 
 use super::found::Found;
-use super::journal::Journal;
+use super::journal::{Journal, OLD_FACTS_STAY};
+use super::numbers::Numbers;
 use super::reading::Reading;
 use super::summary::{Summary, name_in_history, say_how_to_undo};
-use super::{
-    Args, HOW_TO_SKIP, INTERRUPTED, end_load, name_others, number_of_pipe, progress_bar, report_shapes, whole,
-};
+use super::{Args, HOW_TO_SKIP, INTERRUPTED, end_load, name_others, progress_bar, report_shapes, whole};
 use crate::cli::logging::note;
 use crate::cli::plural::count;
 use crate::cli::{Exit, shapes};
@@ -36,6 +35,7 @@ pub struct Load<'a> {
     args: &'a Args,
     reading: Reading,
     files: &'a [PathBuf],
+    numbers: Arc<Numbers>,
     client: &'a Client,
     named: &'a NamedLoad,
     summary: Summary,
@@ -54,6 +54,8 @@ struct Open {
     number: FileNumber,
     /// Its facts so far that are committed, or are shapes.
     facts: u64,
+    /// It is not empty, even if an interrupted load or another file has loaded all of its facts.
+    has_facts: bool,
 }
 
 /// The files of a load from the first one on that is not loaded yet.
@@ -67,14 +69,12 @@ struct Rest {
     shapes: Receiver<(usize, Quad)>,
     /// The size of the files that are done.
     done_bytes: u64,
-    /// An earlier run has loaded facts of the first file.
-    is_resumed: bool,
     bar: ProgressBar,
 }
 
 impl Open {
     fn of(quads: &Quads) -> Open {
-        Open { progress: quads.progress(), number: quads.number(), facts: 0 }
+        Open { progress: quads.progress(), number: quads.number(), facts: 0, has_facts: false }
     }
 }
 
@@ -97,6 +97,7 @@ impl<'a> Load<'a> {
         name_others(&files.others);
         let journal = Journal::new(&args.connection, &args.files, &files.found, &reading.options, client.env().now());
         Load {
+            numbers: Arc::new(Numbers::new(&files.found, &reading.options, client.env())),
             args,
             reading,
             files: &files.found,
@@ -226,7 +227,8 @@ impl<'a> Load<'a> {
         self.summary.version = loaded.version.or(self.summary.version);
         self.journal.set_load(self.named.id());
         for (file, facts) in complete.iter().flat_map(|batch| &batch.files) {
-            rest.file(*file).facts += facts;
+            let open = rest.file(*file);
+            (open.facts, open.has_facts) = (open.facts + facts, true);
         }
         if let Some(Written { end, .. }) = complete.last() {
             let file = rest.first + end.file;
@@ -249,9 +251,10 @@ impl<'a> Load<'a> {
         }
 
         rest.open.extend(rest.opened.try_iter());
-        for (file, Open { progress, facts, .. }) in (rest.done..end).zip(rest.open.drain(..end - rest.done)) {
-            let (name, has_earlier_facts) = (file_name(&self.files[file]), rest.is_resumed && file == rest.first);
-            self.found.add(&name, &progress, facts, has_earlier_facts);
+        for (file, Open { progress, facts, has_facts, .. }) in (rest.done..end).zip(rest.open.drain(..end - rest.done))
+        {
+            let name = file_name(&self.files[file]);
+            self.found.add(&name, &progress, facts, has_facts);
             rest.done_bytes += progress.bytes();
             self.summary.files.push((name, facts));
         }
@@ -276,16 +279,16 @@ impl<'a> Load<'a> {
         let (to_shapes, shapes) = channel();
         let (batches, open) = self.open_first(&bar, to_shapes).await?;
         let (to_rest, opened) = channel();
-        let (options, env) = (self.reading.options.clone(), self.client.env().clone());
+        let (options, numbers) = (self.reading.options.clone(), self.numbers.clone());
         let paths = self.files[first + 1..].to_vec();
         let others = paths.into_iter().map(move |path| {
-            let quads = options.open(&path, number_of_pipe(&path, &options, &env))?;
+            let quads = options.open(&path, numbers.of(&path))?;
             // Without a receiver, the load was given up.
             _ = to_rest.send(Open::of(&quads));
             Ok(quads)
         });
-        let is_resumed = self.journal.place().is_some();
-        let rest = Rest { first, done: first, open: [open].into(), opened, shapes, done_bytes: 0, is_resumed, bar };
+        let open = Open { has_facts: self.journal.place().is_some(), ..open };
+        let rest = Rest { first, done: first, open: [open].into(), opened, shapes, done_bytes: 0, bar };
         Ok((batches.followed_by(others), rest))
     }
 
@@ -306,7 +309,9 @@ impl<'a> Load<'a> {
             }
             let name = file_name(&self.files[self.journal.files()]);
             bar.suspend(|| {
-                note(format_args!("{name}: has changed since the interruption, and is loaded from its beginning"))
+                note(format_args!(
+                    "{name}: has changed since the interruption, and is loaded from its beginning. {OLD_FACTS_STAY}"
+                ))
             });
             self.journal.restart_file();
         }
@@ -316,7 +321,7 @@ impl<'a> Load<'a> {
     /// Opens the first file that is not loaded yet. `number` is that of its blank nodes in an interrupted load.
     fn open_next(&self, number: Option<u64>) -> Result<(Batches, Open)> {
         let (path, options) = (&self.files[self.journal.files()], &self.reading.options);
-        let quads = options.open(path, number.or_else(|| number_of_pipe(path, options, self.client.env())))?;
+        let quads = options.open(path, number.or(self.numbers.of(path)))?;
         let open = Open::of(&quads);
         let batches = batches(quads, self.args.batch.unwrap_or(FACTS_PER_TRANSACTION));
         Ok(match self.reading.skipped.clone() {

@@ -4,8 +4,9 @@
 //! list is the patch that would make the database equal to the files. Facts with blank nodes wait until both sides are read, because
 //! their counterparts may have other labels.
 
+use super::numbers::Numbers;
 use super::reading::Reading;
-use super::{Args, HOW_TO_SKIP, name_others, number_of_pipe, progress_bar};
+use super::{Args, HOW_TO_SKIP, name_others, progress_bar};
 use crate::cli::Exit;
 use crate::cli::plural::count;
 use crate::load::files::Files;
@@ -153,9 +154,10 @@ pub async fn run(args: &Args, client: &Client, mut reading: Reading, files: &Fil
 
 fn add_files(client: &Client, reading: &Reading, files: &Files, facts: &mut Facts) -> Result<InFiles> {
     let options = &reading.options;
+    let numbers = Numbers::new(&files.found, options, client.env());
     let mut has_shapes = false;
     for path in &files.found {
-        for quad in options.open(path, number_of_pipe(path, options, client.env()))? {
+        for quad in options.open(path, numbers.of(path))? {
             match quad {
                 Ok(Quad { fact, graph }) => {
                     has_shapes |= matches!(&graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH);

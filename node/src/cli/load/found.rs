@@ -31,7 +31,7 @@ impl Found {
         Found { files, prefixes: BTreeMap::new(), warned: HashSet::new(), unprinted: 0, lines: Vec::new() }
     }
 
-    /// Notes a file that is loaded. `has_earlier_facts`: an interrupted load has loaded its beginning.
+    /// Notes a file that is loaded. `has_earlier_facts`: it has facts, even if it has added none.
     pub fn add(&mut self, name: &str, file: &Progress, facts: u64, has_earlier_facts: bool) {
         for (prefix, namespace) in file.prefixes() {
             if self.prefixes.len() < PREFIXES_MAX {

@@ -17,6 +17,10 @@ use tokio::time::Instant;
 /// What is loaded within this time before a SIGKILL is loaded again.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
 
+/// Follows the note that a load cannot go on, because a file has changed.
+pub const OLD_FACTS_STAY: &str = "What was loaded stays, so the blank nodes of a changed file may be there twice: \
+    `beam load --compare` prints the patch that removes them";
+
 pub struct Journal {
     /// None if the load can't go on after an interruption.
     file: Option<RecordFile>,
@@ -60,7 +64,9 @@ impl Journal {
             }
         };
         if !found.begins(files) {
-            eprintln!("an interrupted load can't go on, because its files have changed: loading everything");
+            eprintln!(
+                "an interrupted load can't go on, because its files have changed: loading everything. {OLD_FACTS_STAY}"
+            );
         } else if !found.is_in(client).await? {
             eprintln!("an interrupted load can't go on, because its facts are not in the database: loading everything");
         } else {

@@ -1,9 +1,10 @@
 //! A load in one transaction: with `--replace`, and under shapes, which the files must keep as a whole.
 
 use super::found::Found;
+use super::numbers::Numbers;
 use super::reading::Reading;
 use super::summary::{Summary, name_in_history};
-use super::{Args, HOW_TO_SKIP, number_of_pipe, report_shapes};
+use super::{Args, HOW_TO_SKIP, report_shapes};
 use crate::cli::plural::count;
 use crate::cli::shapes;
 use crate::load::replace::{Bulk, ReplaceError, add, replace};
@@ -95,8 +96,9 @@ pub async fn run(
     let (options, mut found) = (&reading.options, Found::new(files.len()));
     let mut progress = Vec::new();
     let opened = RefCell::new(Vec::new());
+    let numbers = Numbers::new(files, options, client.env());
     let files = files.iter().map(|path| {
-        let file = options.open(path, number_of_pipe(path, options, client.env()))?;
+        let file = options.open(path, numbers.of(path))?;
         progress.push(file.progress());
         opened.borrow_mut().push((file.file().to_owned(), 0));
         Ok(file)

@@ -30,6 +30,7 @@ fn a_plain_assembler_creates_a_dataset_and_any_other_is_refused() {
         ("tdb2:location", "ja:data", "ja:data"),
         ("fuseki:serviceQuery \"sparql\"", "fuseki:allowedUsers \"ann\"", "allowedUsers"),
         ("fuseki:update ; fuseki:name \"update\"", "fuseki:query", "only reads"),
+        ("fuseki:serviceQuery \"sparql\", \"query\"", "fuseki:serviceReadGraphStore \"data\"", "gsp-r at /data"),
         ("\"query\"", "\"search\"", "query at /search"),
         (
             "tdb2:location \"/data/wines\"",

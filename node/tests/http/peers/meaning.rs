@@ -61,7 +61,9 @@ fn the_case_of_a_tag_matches_at_a_peer_and_is_a_notice_elsewhere() {
 
     [FUSEKI, RDF4J].into_iter().for_each(all_match);
     assert_eq!(found(OWN, conditions[0]).rows(), "");
-    assert_eq!(found(OWN, conditions[0]).expect(200).header("beam-notice"), "language_case");
+    for condition in [conditions[0], conditions[2], "STR(LANG(?l)) = 'en-GB'"] {
+        assert_eq!(found(OWN, condition).expect(200).header("beam-notice"), "language_case", "{condition}");
+    }
     assert_eq!(found(FUSEKI, conditions[0]).expect(200).header("beam-notice"), "");
     assert_eq!(tags(FUSEKI), "?l?tagcolour@en-gben-gbx@zh-hant-x-abzh-hant-x-ab");
     let warned = home.command("query").arg("ASK { ?s ?p ?l FILTER(LANG(?l) = 'en-GB') }").output().unwrap();
@@ -229,6 +231,8 @@ fn a_whole_graph_has_no_inferred_facts_and_the_default_ruleset_no_blank_classes(
         assert_eq!((home.run("config get inference").unwrap().as_str(), objects().as_str()), (level, expected));
     }
 
+    let graph = beam.get(&format!("{RDF4J}/rdf-graphs/service?graph=urn:g")).expect(200);
+    assert_eq!((graph.header("content-type"), graph.text().contains("urn:g")), ("application/n-triples", false));
     for graph in ["rdf-graphs/service?graph=urn:g", "statements?context=%3Curn:g%3E"] {
         assert!(!facts(beam.get(&format!("{RDF4J}/{graph}"))).contains("Pet"), "{graph}");
     }

@@ -115,6 +115,7 @@ impl Requests {
             3 => (format!("{sign}{whole}.{fraction}0"), self.pick(&["double", "float"])),
             4 => (format!("{sign}{whole}e{}", self.0.random_range(-90..90)), "double"),
             5 => (format!("2026-05-01T10:00:00.{fraction:03}{}{zone}", self.pick(&["", "0", "45"])), "dateTime"),
+            6 if fraction < 500 => (format!("2026-05-01T24:00:00.0{zone}"), "dateTime"),
             6 => (format!("2026-05-01{zone}"), "date"),
             7 => (self.pick(&["0", "1", "true"]).into(), "boolean"),
             _ => return format!("'{whole}'@{}", self.pick(&["en-GB", "EN", "zh-hant"])),

@@ -38,7 +38,8 @@ const REMEDY: &str = "remove it, and see docs/applications/peers.md for what tak
 pub struct Service {
     pub name: String,
     pub is_union: bool,
-    takes_writes: bool,
+    /// The operation and the name of each.
+    endpoints: Vec<(String, String)>,
 }
 
 /// The properties of each subject, by their short names.
@@ -59,7 +60,7 @@ pub fn read(triples: &[[Term; 3]]) -> Result<Service, Problem> {
     let mut service = Service::default();
     for (property, value) in graph.properties(node) {
         match (property, SHORT_FORMS.iter().find(|(name, _)| *name == property)) {
-            (_, Some((_, operation))) => service.add_endpoint(operation, &text(value))?,
+            (_, Some((_, operation))) => service.add_endpoint(operation, &text(value)),
             ("fuseki:name", _) => service.name = text(value),
             ("fuseki:endpoint", _) => graph.endpoint(value, &mut service)?,
             ("fuseki:dataset", _) => graph.dataset(value, &mut service)?,
@@ -67,26 +68,29 @@ pub fn read(triples: &[[Term; 3]]) -> Result<Service, Problem> {
             _ => return Err(unsupported(property, REMEDY)),
         }
     }
-    if !service.takes_writes {
-        return Err(unsupported(
-            "a service that only reads",
-            "add an endpoint for updates, and give its users tokens of the role reader",
-        ));
-    }
-    Ok(service)
+    service.check_endpoints().map(|()| service)
 }
 
 impl Service {
-    fn add_endpoint(&mut self, operation: &str, name: &str) -> Result<(), Problem> {
-        let operation = operation.trim_start_matches("fuseki:").replace('_', "-");
-        // Whatever may be written by one URL may be read by it.
-        let has_it = |(own, _, names): &(&str, &str, &[&str])| {
-            (*own == operation || (*own, &*operation) == ("gsp-rw", "gsp-r")) && names.contains(&name)
-        };
-        if !SERVICES.iter().any(has_it) {
-            return Err(unsupported(&format!("{operation} at /{name}"), "use the names that /db/$/datasets lists"));
+    fn add_endpoint(&mut self, operation: &str, name: &str) {
+        self.endpoints.push((operation.trim_start_matches("fuseki:").replace('_', "-"), name.to_owned()));
+    }
+
+    fn check_endpoints(&self) -> Result<(), Problem> {
+        let writes = |operation: &str| matches!(operation, "update" | "gsp-rw" | "upload" | "patch");
+        if !self.endpoints.iter().any(|(operation, _)| writes(operation)) {
+            let remedy = "add an endpoint for updates, and give its users tokens of the role reader";
+            return Err(unsupported("a service that only reads", remedy));
         }
-        self.takes_writes |= matches!(operation.as_str(), "update" | "gsp-rw" | "upload" | "patch");
+
+        for (operation, name) in &self.endpoints {
+            // A URL that Beam lets write must not be one that the assembler lets only read.
+            let also_writes = operation == "gsp-r" && self.endpoints.contains(&("gsp-rw".into(), name.clone()));
+            let is_served = SERVICES.iter().any(|(own, _, names)| own == operation && names.contains(&name.as_str()));
+            if !is_served && !also_writes {
+                return Err(unsupported(&format!("{operation} at /{name}"), "use the names that /db/$/datasets lists"));
+            }
+        }
         Ok(())
     }
 }
@@ -96,7 +100,8 @@ impl<'t> Graph<'t> {
         self.only(node, &["rdf:type", "fuseki:operation", "fuseki:name"])?;
         let [operation, name] =
             ["fuseki:operation", "fuseki:name"].map(|property| self.value(node, property).unwrap_or_default());
-        service.add_endpoint(&operation, &name)
+        service.add_endpoint(&operation, &name);
+        Ok(())
     }
 
     fn dataset(&self, node: &Term, service: &mut Service) -> Result<(), Problem> {

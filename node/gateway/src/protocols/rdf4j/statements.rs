@@ -5,7 +5,7 @@ use super::path::is_graph_store;
 use super::selection::{Select, Selection};
 use crate::http::body::{Incoming, Response, empty, json};
 use crate::http::problem::Problem;
-use crate::http::results;
+use crate::http::{negotiate, results};
 use crate::pipeline::download;
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key::fingerprint;
@@ -117,7 +117,11 @@ impl Form {
         held: impl Send + 'static,
     ) -> Result<Response, Problem> {
         match self {
-            Form::Facts => results::respond_with_statements(exchange, answer, held).await,
+            Form::Facts => {
+                let choose =
+                    if is_graph_store(exchange) { negotiate::statements_of_graph } else { negotiate::statements };
+                results::respond_with_facts(exchange, choose(exchange)?, answer, held).await
+            }
             Form::Graphs => results::respond(exchange, answer, held).await,
             Form::Size => match answer.all().await?.rows.concat().pop() {
                 Some(Some(Term::Literal { lexical, .. })) => Ok(super::text(lexical)),

@@ -195,7 +195,7 @@ impl Sources {
         let Site { name, location, .. } = site;
         let store = format!("have an admin store it with `beam config set context.{name} FILE`");
         match (location, self.is_body) {
-            (Some(_), _) => "there is no such file in the directory, archive or form of the document".into(),
+            (Some(_), _) => "there is no such file in the directory, archive or form of the document: load a directory that has both".into(),
             (None, _) if !beam_iri::is_absolute(name) => {
                 "send the document with its context, in an archive or a form".into()
             }

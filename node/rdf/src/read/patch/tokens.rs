@@ -236,7 +236,7 @@ impl Tokens {
             return Ok(Term::string(lexical));
         }
 
-        let bytes = self.rest().bytes().take_while(|c| c.is_ascii_alphanumeric() || *c == b'-').count();
+        let bytes = self.rest().bytes().take_while(|c| c.is_ascii_alphanumeric() || matches!(c, b'-' | b'_')).count();
         let tag = &self.rest()[..bytes];
         let (language, direction) = match tag.rsplit_once("--") {
             Some((language, "ltr")) => (language, Some(Direction::Ltr)),

@@ -47,6 +47,32 @@ fn odd_terms_get_one_spelling_in_all_formats_and_are_reported_with_their_lines()
 }
 
 #[test]
+fn terms_that_the_grammar_forbids_are_repaired_too() {
+    let table = [
+        ("\"x\"@en_US", "\"x\"@en-us"),
+        ("\"\\\"@a_b\"@en-", "\"\\\"@a_b\"@en"),
+        ("\"x\"@123", "\"x\"@und-x-123"),
+        ("\"x\"@ar_EG--rtl", "\"x\"@ar-eg--rtl"),
+        ("\"x\"@", "\"x\""),
+        ("< http://c.example/a >", "<http://c.example/a>"),
+        ("<http://c.example/a\\b>", "<http://c.example/a%5Cb>"),
+    ];
+    for (format, (odd, expected)) in
+        [Format::NTriples, Format::Turtle].into_iter().flat_map(|format| table.map(|row| (format, row)))
+    {
+        let (objects, reports) = repaired(&format!("<urn:s> <urn:p> {odd} . # it's \"x\"@a_b\n"), format);
+        assert_eq!((objects, reports.len()), (vec![expected.to_owned()], 1), "{odd} {reports:?}");
+    }
+}
+
+#[test]
+fn the_error_of_a_statement_is_the_one_that_cannot_be_repaired() {
+    let options = Options { odd_terms: OddTerms::Repair, ..Options::default() };
+    let text = io::Cursor::new("<urn:a|b> <urn:p> 1 ;\n<urn:r> oops .");
+    assert_eq!(read_with(&options, text, Format::Turtle).unwrap().next().unwrap().unwrap_err().line, Some(2));
+}
+
+#[test]
 fn an_odd_namespace_is_repaired_once_for_all_its_names() {
     let (objects, reports) =
         repaired("@prefix p: <http://c.example/a|b/> .\n<urn:s> <urn:p> p:c .\n<urn:s> <urn:p> p:d .", Format::Turtle);
