@@ -82,7 +82,7 @@ suite("the editor", () => {
   });
 
   story("cancels a query", "#/query", async (tab) => {
-    await tab.intercept("*at=latest", ({ postData }) => (postData.includes("LIMIT") ? "hold" : "pass"));
+    await tab.intercept("*at=latest*", ({ postData }) => (postData.includes("LIMIT") ? "hold" : "pass"));
     await tab.click("#run");
     await tab.sees("#cancel");
     await tab.press("Escape");

@@ -37,7 +37,7 @@ suite("safety", () => {
   story("a refused request asks for a token, which lasts as long as the tab", "#/query", async (tab) => {
     // The gateway under test has no tokens, so the refusal is played here.
     const sent = [];
-    await tab.intercept("*at=latest", ({ headers }) => {
+    await tab.intercept("*at=latest*", ({ headers }) => {
       sent.push(headers.Authorization);
       return headers.Authorization === "Bearer right" ? "hold" : 401;
     });

@@ -197,7 +197,7 @@ suite("the workbench", () => {
         await tab.click("#upload-send");
         await tab.sees("#data-title", /^1 fact$/);
         await tab.click("#graphs td button");
-        await tab.click("[value=nt]");
+        await tab.click("button[value=nt]");
         assert.equal(await files.read("urn-test-own.nt"), fact);
 
         await tab.click('nav a[href="#/query"]');

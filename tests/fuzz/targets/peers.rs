@@ -6,6 +6,7 @@
 use beam_fuzz::Limits;
 use beam_rdf::read::{Allowance, Options, PeerFormat, Quad, ReadError};
 use beam_rdf::write::{BinaryRdf, RdfJson, Thrift, WriteError};
+use beam_wire::Term;
 use std::io::Cursor;
 use std::time::Duration;
 
@@ -47,15 +48,24 @@ fn check(format: Option<PeerFormat>, body: Vec<u8>) {
     let mut quads = quads.filter(|quad| !matches!(quad, Err(ReadError { skipped: Some(_), .. })));
     for (number, quad) in quads.by_ref().map_while(Result::ok).enumerate() {
         let mut terms = quad.fact.iter().chain(&quad.graph);
-        assert_eq!(terms.try_for_each(beam_wire::Term::check), Ok(()), "{quad:?}");
+        assert_eq!(terms.try_for_each(Term::check), Ok(()), "{quad:?}");
 
         let bytes = beam_wire::command::Builder::bytes_of(&quad.fact, quad.graph.as_ref());
         if number < REWRITTEN_FACTS_MAX && bytes <= REWRITTEN_BYTES_MAX {
             let document = write(format, &quad).unwrap();
-            assert_eq!(Vec::from_iter(read(format, document).unwrap()), [Ok(quad)]);
+            let again: Vec<Quad> = read(format, document).unwrap().map(Result::unwrap).collect();
+            assert!(
+                again.contains(&quad) && again.iter().all(|own| *own == quad || is_link(own)),
+                "{quad:?}: {again:?}"
+            );
         }
     }
     assert_eq!(quads.next(), None);
+}
+
+/// The reifier of an RDF-star triple brings the link to its triple along.
+fn is_link(quad: &Quad) -> bool {
+    matches!(&quad.fact, [_, Term::Iri(predicate), Term::Triple(_)] if predicate.ends_with("#reifies"))
 }
 
 fn write(format: Option<PeerFormat>, Quad { fact, graph }: &Quad) -> Result<Vec<u8>, WriteError> {
