@@ -15,7 +15,7 @@ pub const PREFIXES: [(&str, &str); 3] = [
 fn expanded(text: &str) -> String {
     text.replace("$square", "{POLYGON((0 0,2 0,2 2,0 2,0 0))}")
         .replace("$shifted", "{POLYGON((1 0,3 0,3 2,1 2,1 0))}")
-        .replace("$octant", "{POLYGON((0 0,90 0,0 90,0 0))}")
+        .replace("$octant", "{POLYGON((0 0,90 0,90 90,0 90,0 0))}")
         .replace("$swapped", "{<http://www.opengis.net/def/crs/EPSG/0/4326> POINT(1 2)}")
         .replace("$grid", "{<urn:grid> POINT(1 1)}")
         .replace("$gml", "'<gml:Point/>'^^geo:gmlLiteral")
@@ -43,7 +43,7 @@ const EXAMPLES: &str = "
     geof:metricLength($json) => 0^^double
     ROUND(geof:perimeter($octant, uom:degree)) => 270^^double
     geof:metricPerimeter($octant) = geof:metricLength($octant) => true
-    ROUND(geof:area($square, uom:square_kilometre)) => 49452^^double
+    ROUND(geof:area($square, uom:square_kilometre)) => 49447^^double
     geof:area($square, uom:metre) = geof:metricArea($square) => true
     geof:area($square, unit:KiloM) = geof:area($square, unit:KiloM2) => true
     ROUND(geof:maxX(geof:buffer($json, 3, uom:degree))) => 5^^double

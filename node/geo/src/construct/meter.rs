@@ -31,11 +31,6 @@ impl<'a> Meter<'a> {
         Ok(result)
     }
 
-    /// The budget, for functions of the crate that take one. Their work must be linear, because no limit counts it.
-    pub fn budget(&self) -> &'a dyn Budget {
-        self.budget
-    }
-
     /// Charges work.
     #[inline]
     pub fn spend(&mut self, steps: usize) -> Result<()> {

@@ -63,12 +63,13 @@ impl Geometry {
         self.buffer_on(Surface::Plane, radius, budget)
     }
 
-    /// Like [`Geometry::buffer`], but in metres on the sphere, where edges are great-circle arcs. The result is cut at the
-    /// antimeridian, and has an edge along latitude 90 or -90 if it contains a pole.
+    /// Like [`Geometry::buffer`], but in metres on the sphere, as [`Geometry::distance`] measures them. The result is cut
+    /// at the antimeridian, and has an edge along latitude 90 or -90 if it contains a pole.
     ///
     /// Fails with [`Error::Unsupported`] unless the coordinates are longitudes and latitudes.
     pub fn metric_buffer(&self, metres: f64, budget: &dyn Budget) -> Result<Self> {
         self.check_on_sphere()?;
+        self.check_turns()?;
         self.buffer_on(Surface::Sphere, metres / EARTH_RADIUS, budget)
     }
 

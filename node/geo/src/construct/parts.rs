@@ -19,7 +19,6 @@ pub(super) struct Parts<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Ring<'a> {
     pub points: &'a [Coord],
-    pub is_shell: bool,
     /// 1 if the polygon is to the left of the ring, and -1 if it is to the right.
     pub winding: i32,
 }
@@ -29,7 +28,7 @@ impl<'a> Parts<'a> {
         let mut parts = Self::default();
         let ring = |points: &'a [Coord], is_shell: bool| {
             let is_counterclockwise = double_area(points) >= 0.0;
-            Ring { points, is_shell, winding: if is_counterclockwise == is_shell { 1 } else { -1 } }
+            Ring { points, winding: if is_counterclockwise == is_shell { 1 } else { -1 } }
         };
         for_each_part(shape, &mut |part| match part {
             _ if part.points().is_empty() => {}

@@ -1,9 +1,9 @@
-//! The bounding volume of arcs: all points of space within a radius of a straight segment.
+//! The bounding volume of edges: all points of space within a radius of a straight segment.
 //!
 //! A capsule around a smooth border gets thinner with the square of its length, where a box or a ball would shrink only with the length.
 //! A search for the nearest edge therefore visits a few capsules on each level of a tree.
 
-use super::arcs::Vector;
+use super::vector::Vector;
 
 /// Covers the rounding of all computations with unit vectors. It is less than a micrometre on the earth.
 const MARGIN: f64 = 1e-13;
@@ -16,37 +16,50 @@ pub struct Capsule {
 }
 
 impl Capsule {
-    /// A capsule around one arc.
-    pub fn of_arc(from: Vector, to: Vector) -> Capsule {
-        Capsule { from, to, radius: sag((to - from).square()) + MARGIN }
+    /// A capsule around one edge, which is at most `sag` away from its chord. Each point of the axis is then as near to the edge.
+    #[inline]
+    pub fn of_edge([from, to]: [Vector; 2], sag: f64) -> Capsule {
+        Capsule { from, to, radius: sag + MARGIN }
     }
 
-    /// A capsule around arcs, which are given by their ends. Its axis joins two ends that are far apart.
-    pub fn around(arcs: impl Iterator<Item = [Vector; 2]> + Clone) -> Capsule {
+    /// A capsule around the capsules of edges. Its axis joins two ends that are far apart.
+    pub fn around(edges: impl Iterator<Item = Capsule> + Clone) -> Capsule {
         let farthest = |origin: Vector| {
             let further = |best: (f64, Vector), end: Vector| {
                 let square = (end - origin).square();
                 if square > best.0 { (square, end) } else { best }
             };
-            arcs.clone().fold((0.0, origin), |best, [from, to]| further(further(best, from), to)).1
+            edges.clone().fold((0.0, origin), |best, edge| further(further(best, edge.from), edge.to)).1
         };
-        let from = farthest(arcs.clone().next().unwrap_or_default()[0]);
-        Capsule::along([from, farthest(from)], arcs)
+        let from = farthest(edges.clone().next().unwrap_or_default().from);
+        Capsule::along([from, farthest(from)], edges)
     }
 
-    /// A capsule with this axis around arcs.
-    pub fn along([from, to]: [Vector; 2], arcs: impl Iterator<Item = [Vector; 2]>) -> Capsule {
+    /// A capsule with this axis around the capsules of edges.
+    pub fn along([from, to]: [Vector; 2], edges: impl Iterator<Item = Capsule>) -> Capsule {
         let axis = to - from;
         let scale = inverse(axis.square());
-        let off_axis = |end: Vector| (end - from - axis * ((end - from).dot(axis) * scale).clamp(0.0, 1.0)).square();
-        let (mut widest, mut longest) = (0.0_f64, 0.0_f64);
-        for [start, end] in arcs {
-            widest = widest.max(off_axis(start)).max(off_axis(end));
-            longest = longest.max((end - start).square());
+        let mut widest = 0.0_f64;
+        let mut thickest = 0.0_f64;
+        for edge in edges {
+            widest = widest.max(off_axis(edge.from - from, axis, scale)).max(off_axis(edge.to - from, axis, scale));
+            thickest = thickest.max(edge.radius);
         }
-        Capsule { from, to, radius: widest.sqrt() + sag(longest) + MARGIN }
+        Capsule { from, to, radius: widest.sqrt() + thickest }
     }
 
+    #[inline]
+    pub fn radius(&self) -> f64 {
+        self.radius
+    }
+
+    /// The straight distance from a point to the axis.
+    #[inline]
+    pub fn to_axis(self, point: Vector) -> f64 {
+        off_axis(point - self.from, self.axis(), inverse(self.axis().square())).sqrt()
+    }
+
+    #[inline]
     pub fn axis(&self) -> Vector {
         self.to - self.from
     }
@@ -57,7 +70,7 @@ impl Capsule {
     }
 
     /// How far the capsule reaches in the direction of a unit vector.
-    pub fn reach(&self, direction: Vector) -> f64 {
+    fn reach(&self, direction: Vector) -> f64 {
         direction.dot(self.from).max(direction.dot(self.to)) + self.radius
     }
 
@@ -79,14 +92,14 @@ impl Capsule {
     }
 }
 
-/// How far an arc is from its chord, given the square of the chord.
-fn sag(square: f64) -> f64 {
-    let quarter = square / 4.0;
-    // The root is ill-conditioned for an arc of almost half a turn, so it is rounded down.
-    quarter / (1.0 + (1.0 - quarter - MARGIN).max(0.0).sqrt())
+/// The square of the distance from a point to an axis, both given from the start of the axis. `scale` is the inverse of its square.
+#[inline]
+fn off_axis(point: Vector, axis: Vector, scale: f64) -> f64 {
+    (point - axis * (point.dot(axis) * scale).clamp(0.0, 1.0)).square()
 }
 
 /// The reciprocal, or 0 for a number that is too small to have one.
+#[inline]
 fn inverse(number: f64) -> f64 {
     if number > 1e-100 { 1.0 / number } else { 0.0 }
 }

@@ -1,37 +1,42 @@
 //! Distances, lengths and areas on a sphere with the mean radius of the earth.
 //!
-//! An edge is the shorter great-circle arc between its ends, so an edge from longitude 170 to -170 crosses the antimeridian. A ring
-//! encloses the side that has no pole, or the smaller side if it runs around the axis. Its direction does not matter. `pieces` has the
-//! rules for edges that have no single shorter arc.
+//! An edge is straight in longitude and latitude, as it is for relations (RFC 7946, section 3.1.1). So an edge from longitude 170 to -170
+//! passes 0, and the inside of a polygon is its inside in the plane. Only the way from one geometry to another follows a great circle,
+//! also across the antimeridian and the poles. Longitudes that differ by whole turns are the same meridian.
 //!
 //! All trigonometry comes from `libm`, whose results are the same on every machine.
 
+#[cfg(test)]
+mod agreement;
 mod angles;
-mod arcs;
 mod area;
 mod capsule;
+mod course;
+mod foot;
 mod nearest;
+#[cfg(test)]
+mod oracle;
 mod outline;
 pub(crate) mod parts;
-mod pieces;
 #[cfg(test)]
 pub(crate) mod tests;
+mod turns;
+mod vector;
 
 pub(crate) use angles::{sin_cos, wrap};
-pub(crate) use area::ring_area;
-pub(crate) use pieces::{Course, Piece, each_piece, latitudes};
+pub(crate) use course::Course;
 
-use crate::{Budget, Error, Geometry, Relation, Result};
+use crate::{Budget, Error, Geometry, Result};
+use area::ring_area;
 use geo_types::Coord;
 use outline::Outline;
 use parts::{Part, try_each_part};
-use std::f64::consts::PI;
 use std::sync::{Arc, OnceLock};
 
 /// The radius of the sphere in metres: the mean of the three semi-axes of WGS 84.
 pub const EARTH_RADIUS: f64 = 6_371_008.8;
 
-/// The tree that the first distance of a geometry builds, and its memory for each point unless most edges pass a pole.
+/// The tree that the first distance of a geometry builds, and its memory for each point.
 pub(crate) type LazyOutline = OnceLock<Arc<Outline>>;
 pub(crate) const OUTLINE_POINT_BYTES: usize = 80;
 
@@ -41,10 +46,10 @@ const EDGE_STEPS: usize = 100;
 const CHUNK_EDGES: usize = 8192;
 
 impl Geometry {
-    /// The least distance to another geometry, in metres. It is 0 if the two intersect in the plane or on the sphere.
+    /// The least distance to another geometry, in metres. It is 0 if the two have a place on the sphere in common.
     ///
     /// The distance to an empty geometry is [`Error::Undefined`]. Like all measures, it is [`Error::Unsupported`] for coordinates that
-    /// are not longitudes and latitudes.
+    /// are not longitudes and latitudes, and [`Error::TooLarge`] for longitudes that span more than four turns.
     pub fn distance(&self, other: &Geometry, budget: &dyn Budget) -> Result<f64> {
         if self.is_empty() || other.is_empty() {
             return Err(Error::Undefined);
@@ -52,10 +57,12 @@ impl Geometry {
         self.check_same_system(other)?;
         self.check_on_sphere()?;
         other.check_on_sphere()?;
+        self.check_turns()?;
+        other.check_turns()?;
 
         let angle = match (self.shape(), other.shape()) {
             (geo_types::Geometry::Point(a), geo_types::Geometry::Point(b)) => angles::between(a.0, b.0),
-            _ if Relation::SfIntersects.holds(self, other, budget)? => 0.0,
+            _ if turns::intersect(self, other, budget)? => 0.0,
             (geo_types::Geometry::Point(point), _) => nearest::to_point(other.outline(budget)?, point.0, budget)?,
             (_, geo_types::Geometry::Point(point)) => nearest::to_point(self.outline(budget)?, point.0, budget)?,
             _ => nearest::between(self.outline(budget)?, other.outline(budget)?, budget)?,
@@ -78,12 +85,13 @@ impl Geometry {
     /// The sum of the areas of all polygons without their holes, in square metres.
     pub fn area(&self, budget: &dyn Budget) -> Result<f64> {
         self.check_on_sphere()?;
+        self.check_turns()?;
         let mut sum = 0.0;
         try_each_part(self.shape(), &mut |part| {
             if let Part::Polygon(polygon) = part {
-                let mut area = ring_area(&polygon.exterior().0, budget)?.signed.abs().min(4.0 * PI);
+                let mut area = ring_area(&polygon.exterior().0, budget)?;
                 for hole in polygon.interiors() {
-                    area -= ring_area(&hole.0, budget)?.signed.abs();
+                    area -= ring_area(&hole.0, budget)?;
                 }
                 sum += area.max(0.0);
             }
@@ -94,6 +102,7 @@ impl Geometry {
 
     fn lengths(&self, budget: &dyn Budget) -> Result<Lengths> {
         self.check_on_sphere()?;
+        self.check_turns()?;
         let mut lengths = Lengths { lines: 0.0, rings: None };
         try_each_part(self.shape(), &mut |part| {
             for path in part.paths() {
@@ -156,21 +165,23 @@ struct Lengths {
 /// The length of a line or a ring, in radians.
 fn path_length(path: &[Coord], budget: &dyn Budget) -> Result<f64> {
     let mut sum = 0.0;
-    for edge in paced_edges(path, budget) {
-        let edge = edge?;
-        let (from, to) = (path[edge], path[edge + 1]);
-        sum += if pieces::is_parallel(path, edge) { 2.0 * PI * sin_cos(from.y).1 } else { angles::between(from, to) };
+    for course in paced_courses(path, budget) {
+        let course = course?;
+        if course.quadrature_steps() > 1 {
+            budget.work(course.quadrature_steps() * EDGE_STEPS)?;
+        }
+        sum += course.length();
     }
     Ok(sum)
 }
 
-/// The numbers of the edges of a path. The work for each edge is asked for before it is returned.
-fn paced_edges(path: &[Coord], budget: &dyn Budget) -> impl Iterator<Item = Result<usize>> {
+/// The edges of a path. The work for each edge is asked for before it is returned.
+fn paced_courses(path: &[Coord], budget: &dyn Budget) -> impl Iterator<Item = Result<Course>> {
     let edges = path.len().saturating_sub(1);
     (0..edges).map(move |edge| {
         if edge % CHUNK_EDGES == 0 {
             budget.work((edges - edge).min(CHUNK_EDGES) * EDGE_STEPS)?;
         }
-        Ok(edge)
+        Ok(Course { from: path[edge], to: path[edge + 1] })
     })
 }

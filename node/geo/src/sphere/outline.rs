@@ -3,16 +3,15 @@
 //! A node's edges are a slice, which its children halve: in the order of a long path, or else at the median along the node's axis.
 //! Node `n` has the children `2n` and `2n + 1`.
 
-use super::angles::{eastward, sin_cos, wrap};
-use super::arcs::{Arc, Vector};
 use super::capsule::Capsule;
-use super::parts::{Part, try_each_part};
-use super::pieces::{Course, Piece, each_piece};
-use super::{paced_edges, ring_area};
+use super::course::Course;
+use super::paced_courses;
+use super::parts::try_each_part;
+use super::vector::Vector;
 use crate::{Budget, Result};
 use geo_types::Coord;
 
-const LEAF_EDGES: usize = 8;
+pub const LEAF_EDGES: usize = 8;
 /// The steps for one edge on one level while the tree is built.
 const BUILD_STEPS: usize = 30;
 /// The steps for looking at one node, or at one edge without trigonometry.
@@ -22,44 +21,30 @@ pub const VISIT_STEPS: usize = 30;
 #[derive(Debug)]
 pub struct Outline {
     vertices: Vec<Vertex>,
-    edges: Vec<Edge>,
+    links: Vec<Link>,
     capsules: Vec<Capsule>,
-    /// One point of each line, ring and single point, as an index of `vertices`.
-    starts: Vec<u32>,
-    /// Whole parallels, and turns of rings at the north pole, from south to north. The tree does not have them.
-    parallels: Vec<Parallel>,
-    /// The number of polygons that contain the north pole. None if there are no polygons.
-    around_north_pole: Option<i64>,
 }
 
-/// A point with its longitude from -180 up to 180, which tells the points at a pole apart.
+/// A point as it is written, and in space.
 #[derive(Clone, Copy, Debug)]
 pub struct Vertex {
+    pub point: Coord,
     pub vector: Vector,
-    longitude: f64,
 }
 
-/// An arc, or a single point.
+/// An edge, or a single point.
+#[derive(Clone, Copy)]
+pub struct Edge<'v> {
+    pub ends: [&'v Vertex; 2],
+    /// How far the edge is at most from its chord.
+    pub sag: f64,
+}
+
+/// An [`Edge`] as the tree stores it, with the indexes of its vertices.
 #[derive(Debug)]
-struct Edge {
+struct Link {
     ends: [u32; 2],
-    sweep: Sweep,
-}
-
-#[derive(Debug)]
-struct Parallel {
-    latitude: f64,
-    longitudes: [f64; 2],
-    sweep: Sweep,
-}
-
-/// What a piece adds to the count of the polygons around a point.
-#[derive(Clone, Copy, Debug, Default)]
-struct Sweep {
-    /// How often the piece passes the antimeridian eastwards.
-    turns: i8,
-    /// 1 if the polygon is to the left of the piece, -1 if it is to the right, and 0 for a line.
-    side: i8,
+    sag: f32,
 }
 
 /// A node of the tree, with the range of its edges.
@@ -73,77 +58,43 @@ pub struct Node {
 impl Outline {
     pub fn new(shape: &geo_types::Geometry, budget: &dyn Budget) -> Result<Outline> {
         let mut outline = Outline::with_room_for(shape, budget)?;
-        try_each_part(shape, &mut |part| {
-            for (number, path) in part.paths().enumerate() {
-                let side = if let Part::Polygon(_) = part { outline.add_inside(path, number > 0, budget)? } else { 0 };
-                outline.add_path(path, side, budget)?;
-            }
-            Ok(())
-        })?;
-        outline.parallels.sort_unstable_by(|a, b| a.latitude.total_cmp(&b.latitude));
+        try_each_part(shape, &mut |part| part.paths().try_for_each(|path| outline.add_path(path, budget)))?;
         outline.build(outline.root(), budget)?;
         Ok(outline)
     }
 
     fn with_room_for(shape: &geo_types::Geometry, budget: &dyn Budget) -> Result<Outline> {
-        let (mut paths, mut edges, mut parallels) = (0, 0, 0);
+        let mut vertices = 0;
+        let mut links = 0;
         try_each_part(shape, &mut |part| {
             for path in part.paths() {
                 budget.work(VISIT_STEPS)?;
-                let before = edges;
-                for edge in paced_edges(path, budget) {
-                    each_piece(path, edge?, &mut |piece| match piece.course {
-                        Course::Arc => edges += 1,
-                        Course::Parallel => parallels += 1,
-                    });
-                }
-                edges = edges.max(before + 1);
-                paths += 1;
+                vertices += path.len();
+                links += (path.len() - 1).max(1);
             }
             Ok(())
         })?;
 
-        let vertices = paths + edges + parallels;
-        let capsules = 2 * usize::div_ceil(edges, LEAF_EDGES).next_power_of_two();
-        let tree_bytes = vertices * size_of::<Vertex>() + edges * size_of::<Edge>() + capsules * size_of::<Capsule>();
-        budget.reserve(tree_bytes + paths * size_of::<u32>() + parallels * size_of::<Parallel>())?;
+        let capsules = 2 * usize::div_ceil(links, LEAF_EDGES).next_power_of_two();
+        budget.reserve(vertices * size_of::<Vertex>() + links * size_of::<Link>() + capsules * size_of::<Capsule>())?;
         Ok(Outline {
             vertices: Vec::with_capacity(vertices),
-            edges: Vec::with_capacity(edges),
+            links: Vec::with_capacity(links),
             capsules: vec![Capsule::default(); capsules],
-            starts: Vec::with_capacity(paths),
-            parallels: Vec::with_capacity(parallels),
-            around_north_pole: None,
         })
     }
 
-    /// Counts the ring if it contains the north pole, and returns the side on which its polygon is.
-    fn add_inside(&mut self, ring: &[Coord], is_hole: bool, budget: &dyn Budget) -> Result<i8> {
-        let area = ring_area(ring, budget)?;
-        let side = if (area.signed < 0.0) == is_hole { 1 } else { -1 };
-        let count = self.around_north_pole.get_or_insert(0);
-        if area.is_northern {
-            *count += i64::from(area.turns) * i64::from(side);
-        }
-        Ok(side)
-    }
-
-    fn add_path(&mut self, path: &[Coord], side: i8, budget: &dyn Budget) -> Result<()> {
+    fn add_path(&mut self, path: &[Coord], budget: &dyn Budget) -> Result<()> {
         budget.work(super::EDGE_STEPS)?;
-        let edges_before = self.edges.len();
-        let start = self.add_vertex(path[0]);
-        self.starts.push(start);
-
-        let mut last = start;
-        for edge in paced_edges(path, budget) {
-            each_piece(path, edge?, &mut |piece| {
-                let next = self.add_vertex(piece.to);
-                self.add_piece(&piece, [last, next], side);
-                last = next;
-            });
+        let mut last = self.add_vertex(path[0]);
+        if path.len() == 1 {
+            self.links.push(Link { ends: [last; 2], sag: 0.0 });
         }
-        if self.edges.len() == edges_before {
-            self.edges.push(Edge { ends: [start; 2], sweep: Sweep::default() });
+        for course in paced_courses(path, budget) {
+            let next = self.add_vertex(course?.to);
+            let sag = Edge::between(&self.vertices[last as usize], &self.vertices[next as usize]).sag;
+            self.links.push(Link { ends: [last, next], sag: (sag as f32).next_up() });
+            last = next;
         }
         Ok(())
     }
@@ -153,137 +104,78 @@ impl Outline {
         (self.vertices.len() - 1) as u32
     }
 
-    fn add_piece(&mut self, piece: &Piece, ends: [u32; 2], side: i8) {
-        let longitudes = ends.map(|end| self.vertices[end as usize].longitude);
-        let sweep = Sweep { turns: libm::round((piece.east - (longitudes[1] - longitudes[0])) / 360.0) as i8, side };
-        let latitude = piece.from.y;
-        match piece.course {
-            Course::Arc => self.edges.push(Edge { ends, sweep }),
-            Course::Parallel if latitude == -90.0 || (latitude == 90.0 && side == 0) => {}
-            Course::Parallel => self.parallels.push(Parallel { latitude, longitudes, sweep }),
-        }
-    }
-
     fn build(&mut self, node: Node, budget: &dyn Budget) -> Result<()> {
-        let (vertices, edges) = (&self.vertices, &mut self.edges[node.start..node.end]);
-        budget.work(edges.len() * BUILD_STEPS)?;
-        let ends = |edge: &Edge| [vertices[edge.ends[0] as usize].vector, vertices[edge.ends[1] as usize].vector];
-        let capsule = match &*edges {
-            [first, .., last] if is_path(edges) => {
-                Capsule::along([ends(first)[0], ends(last)[1]], edges.iter().map(ends))
-            }
-            _ => Capsule::around(edges.iter().map(ends)),
+        let (vertices, links) = (&self.vertices, &mut self.links[node.start..node.end]);
+        budget.work(links.len() * BUILD_STEPS)?;
+        let vector = |link: &Link, end: usize| vertices[link.ends[end] as usize].vector;
+        let capsules = links.iter().map(|link| link.edge(vertices).capsule());
+        let capsule = match &*links {
+            [first, .., last] if is_path(links) => Capsule::along([vector(first, 0), vector(last, 1)], capsules),
+            _ => Capsule::around(capsules),
         };
         self.capsules[node.index] = capsule;
 
         let Some([first, second]) = node.children() else { return Ok(()) };
-        if !is_path(&edges[edges.len() / 4..edges.len() * 3 / 4]) {
+        if !is_path(&links[links.len() / 4..links.len() * 3 / 4]) {
             let axis = capsule.axis();
-            let position = |edge: &Edge| axis.dot(vertices[edge.ends[0] as usize].vector);
-            edges.select_nth_unstable_by(first.end - first.start, |a, b| position(a).total_cmp(&position(b)));
+            let position = |link: &Link| axis.dot(vector(link, 0));
+            links.select_nth_unstable_by(first.end - first.start, |a, b| position(a).total_cmp(&position(b)));
         }
         self.build(first, budget)?;
         self.build(second, budget)
     }
 
     pub fn root(&self) -> Node {
-        Node { index: 1, start: 0, end: self.edges.len() }
+        Node { index: 1, start: 0, end: self.links.len() }
     }
 
     pub fn capsule(&self, node: Node) -> &Capsule {
         &self.capsules[node.index]
     }
 
-    /// The arcs below a node.
-    pub fn arcs(&self, node: Node) -> impl Iterator<Item = Arc> {
-        let vector = |end: u32| self.vertices[end as usize].vector;
-        self.edges[node.start..node.end].iter().map(move |edge| Arc::new(vector(edge.ends[0]), vector(edge.ends[1])))
-    }
-
-    /// The latitudes of the parallels that belong to the geometry, from south to north.
-    pub fn parallels(&self) -> impl Iterator<Item = f64> {
-        self.parallels.iter().map(|parallel| parallel.latitude)
-    }
-
-    /// The degrees between a range of latitudes and the nearest whole parallel. None if there is no such parallel.
-    pub fn gap_to_parallels(&self, [south, north]: [f64; 2]) -> Option<f64> {
-        let next = self.parallels.partition_point(|parallel| parallel.latitude < south);
-        let below = self.parallels[..next].last().map(|parallel| south - parallel.latitude);
-        let above = self.parallels.get(next).map(|parallel| (parallel.latitude - north).max(0.0));
-        below.into_iter().chain(above).reduce(f64::min)
-    }
-
-    /// Whether a polygon contains the first point of a path of another outline.
-    pub fn contains_start_of(&self, other: &Outline, budget: &dyn Budget) -> Result<bool> {
-        for start in other.starts.iter().take_while(|_| self.around_north_pole.is_some()) {
-            if self.contains(&other.vertices[*start as usize], budget)? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Whether a polygon contains a point. The count of polygons at the north pole is known, and each edge on the way south changes it.
-    pub fn contains(&self, point: &Vertex, budget: &dyn Budget) -> Result<bool> {
-        let Some(mut count) = self.around_north_pole else { return Ok(false) };
-        budget.work(super::EDGE_STEPS + self.parallels.len() * VISIT_STEPS)?;
-        if !self.parallels.is_empty() {
-            let latitude = point.vector.latitude();
-            for parallel in self.parallels.iter().filter(|parallel| parallel.latitude >= latitude) {
-                count += parallel.sweep.change(parallel.longitudes, point.longitude);
-            }
-        }
-        let (sin, cos) = sin_cos(point.longitude);
-        Ok(count + self.changes(self.root(), point, Vector { x: cos, y: sin, z: 0.0 }, budget)? > 0)
-    }
-
-    /// The changes by the edges below a node that pass north of a point. `outward` points from the axis to the meridian of the point.
-    fn changes(&self, node: Node, point: &Vertex, outward: Vector, budget: &dyn Budget) -> Result<i64> {
-        let capsule = self.capsule(node);
-        let east = Vector { x: -outward.y, y: outward.x, z: 0.0 };
-        let meets_meridian = [east, east * -1.0, outward].into_iter().all(|direction| capsule.reach(direction) >= 0.0);
-        if !meets_meridian || capsule.reach(Vector { x: 0.0, y: 0.0, z: 1.0 }) < point.vector.z {
-            return Ok(0);
-        }
-        if let Some([first, second]) = node.children() {
-            return Ok(self.changes(first, point, outward, budget)? + self.changes(second, point, outward, budget)?);
-        }
-
-        budget.work(LEAF_EDGES * VISIT_STEPS)?;
-        let change = |edge: &Edge| {
-            let [from, to] = edge.ends.map(|end| &self.vertices[end as usize]);
-            let change = edge.sweep.change([from.longitude, to.longitude], point.longitude);
-            if change != 0 && point.is_south_of(from, to) { change } else { 0 }
-        };
-        Ok(self.edges[node.start..node.end].iter().map(change).sum())
+    /// The edges below a node.
+    pub fn edges(&self, node: Node) -> impl Iterator<Item = Edge<'_>> {
+        self.links[node.start..node.end].iter().map(|link| link.edge(&self.vertices))
     }
 }
 
 /// Whether edges seem to follow each other in one path. A wrong guess only makes the tree slower.
-fn is_path(edges: &[Edge]) -> bool {
-    matches!(edges, [first, .., last] if last.ends[1].checked_sub(first.ends[0]) == Some(edges.len() as u32))
+fn is_path(links: &[Link]) -> bool {
+    matches!(links, [first, .., last] if last.ends[1].checked_sub(first.ends[0]) == Some(links.len() as u32))
 }
 
 impl Vertex {
     pub fn of(point: Coord) -> Vertex {
-        Vertex { vector: Vector::of(point), longitude: wrap(point.x) }
-    }
-
-    /// Whether an arc that crosses the meridian of the point does so to its north.
-    fn is_south_of(&self, from: &Vertex, to: &Vertex) -> bool {
-        let slope = |vertex: &Vertex| vertex.vector.z / vertex.vector.radius();
-        let before = eastward(from.longitude, self.longitude).abs();
-        let after = eastward(self.longitude, to.longitude).abs();
-        slope(self) * sin_cos(before + after).0.abs() < slope(from) * sin_cos(after).0 + slope(to) * sin_cos(before).0
+        Vertex { point, vector: Vector::of(point) }
     }
 }
 
-impl Sweep {
-    /// How many more polygons are south of the piece than north of it, on a meridian. Only exact comparisons decide that, so a vertex
-    /// on the meridian counts for exactly one of its two pieces.
-    fn change(self, [from, to]: [f64; 2], meridian: f64) -> i64 {
-        let eastward = i64::from(self.turns) + i64::from(to > meridian) - i64::from(from > meridian);
-        -eastward * i64::from(self.side)
+impl<'v> Edge<'v> {
+    pub fn between(from: &'v Vertex, to: &'v Vertex) -> Edge<'v> {
+        let course = Course { from: from.point, to: to.point };
+        Edge { ends: [from, to], sag: course.sag([from.vector.radius(), to.vector.radius()]) }
+    }
+
+    #[inline]
+    pub fn is_point(self) -> bool {
+        self.ends[0].point == self.ends[1].point
+    }
+
+    #[inline]
+    pub fn course(self) -> Course {
+        Course { from: self.ends[0].point, to: self.ends[1].point }
+    }
+
+    #[inline]
+    pub fn capsule(self) -> Capsule {
+        Capsule::of_edge([self.ends[0].vector, self.ends[1].vector], self.sag)
+    }
+}
+
+impl Link {
+    #[inline]
+    fn edge<'v>(&self, vertices: &'v [Vertex]) -> Edge<'v> {
+        Edge { ends: [&vertices[self.ends[0] as usize], &vertices[self.ends[1] as usize]], sag: f64::from(self.sag) }
     }
 }
 

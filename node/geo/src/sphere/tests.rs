@@ -1,7 +1,8 @@
 //! Measures compared with known values, and the tree compared with all pairs of edges.
 
-use super::arcs::Separation;
-use super::{EARTH_RADIUS, nearest};
+use super::EARTH_RADIUS;
+use super::foot::angle_to_edge;
+use super::outline::Outline;
 use crate::{Budget, Error, Format, Geometry, Result, Unlimited};
 use geo::{Coord, LineString, MultiPoint, Polygon};
 use rand::prelude::*;
@@ -9,7 +10,7 @@ use std::cell::Cell;
 use std::f64::consts::{PI, TAU};
 
 /// The metres in a degree of a great circle.
-const DEGREE: f64 = EARTH_RADIUS * PI / 180.0;
+pub const DEGREE: f64 = EARTH_RADIUS * PI / 180.0;
 const WORLD: f64 = 4.0 * PI * EARTH_RADIUS * EARTH_RADIUS;
 
 pub fn wkt(text: &str) -> Geometry {
@@ -54,9 +55,9 @@ fn assert_close(found: f64, expected: f64, what: &str) {
 
 #[test]
 fn distances_have_known_values() {
-    let cap = "POLYGON((0 80, 90 80, 180 80, -90 80, 0 80))";
-    let ring = "POLYGON((0 -60, 120 -60, 240 -60, 0 -60), (0 -85, 120 -85, 240 -85, 0 -85))";
-    let dateline = "POLYGON((170 -10, -170 -10, -170 10, 170 10, 170 -10))";
+    let cap = "POLYGON((0 80, 360 80, 360 90, 0 90, 0 80))";
+    let wide = "POLYGON((170 -10, -170 -10, -170 10, 170 10, 170 -10))";
+    let dateline = "POLYGON((170 -10, 190 -10, 190 10, 170 10, 170 -10))";
     let arctic = "POLYGON((-180 60, 180 60, 180 90, -180 90, -180 60))";
     for (a, b, degrees) in [
         ("POINT(0 0)", "POINT(0.000000001 0)", 1e-9),
@@ -66,19 +67,27 @@ fn distances_have_known_values() {
         ("POINT(-180 5)", "POINT(180 5)", 0.0),
         ("POINT(12 90)", "POINT(-99 90)", 0.0),
         ("POINT(350 0)", "POINT(-11 0)", 1.0),
-        ("POINT(180 3)", "LINESTRING(170 0, -170 0)", 3.0),
-        ("POINT(90 89)", "LINESTRING(0 80, 180 80)", 1.0),
+        ("POINT(0 3)", "LINESTRING(170 0, -170 0)", 3.0),
+        ("POINT(180 0)", "LINESTRING(170 0, -170 0)", 10.0),
+        ("POINT(90 89)", "LINESTRING(0 80, 180 80)", 9.0),
+        ("POINT(7 90)", "LINESTRING(-180 80, 180 80)", 10.0),
+        ("POINT(90 0)", "LINESTRING(0 -80, 0 80)", 90.0),
+        ("POINT(-180 0.1)", "LINESTRING(180 -7, 180 9)", 0.0),
+        ("LINESTRING(0 80, 10 90)", "LINESTRING(100 90, 120 70)", 0.0),
+        ("LINESTRING(-170 50, 170 50)", "LINESTRING(-100 50.5, 100 50.5)", 0.5),
         ("POINT(90 2)", "LINESTRING(0 0, 180 0)", 2.0),
         ("POINT(10 2)", "LINESTRING(-180 0, 180 0)", 2.0),
         ("LINESTRING(5 0, 5 10)", "LINESTRING(5 20, 5 30)", 10.0),
-        ("LINESTRING(170 0, -170 0)", "LINESTRING(179 -5, 179 5)", 0.0),
+        ("LINESTRING(170 0, -170 0)", "LINESTRING(179 -5, 179 5)", 9.0),
+        ("LINESTRING(170 0, 190 0)", "LINESTRING(-179 -5, -179 5)", 0.0),
         ("POINT(0 90)", cap, 0.0),
-        ("LINESTRING(3 86, 50 87)", cap, 0.0),
+        ("LINESTRING(-3 86, -50 87)", cap, 0.0),
         ("POINT(90 70)", cap, 10.0),
         ("POINT(0 -90)", cap, 170.0),
-        ("POINT(0 -80)", ring, 0.0),
-        ("POINT(0 -50)", ring, 10.0),
-        ("POINT(180 0)", dateline, 0.0),
+        ("POINT(0 0)", wide, 0.0),
+        ("POINT(180 0)", wide, 10.0),
+        ("POINT(-175 0)", dateline, 0.0),
+        ("POINT(-165 0)", dateline, 5.0),
         ("POINT(-352 5)", "POLYGON((0 0, 10 0, 10 10, 0 10, 0 0))", 0.0),
         ("POINT(20 50)", arctic, 10.0),
         ("POINT(380 70)", arctic, 0.0),
@@ -88,7 +97,6 @@ fn distances_have_known_values() {
         let metres = wkt(a).distance(&wkt(b), &Unlimited).unwrap();
         assert_close(metres, degrees * DEGREE, &format!("{a} to {b}"));
     }
-    assert!(wkt("POINT(0 -90)").distance(&wkt(ring), &Unlimited).unwrap() > DEGREE, "the pole is in the hole");
 
     let by_pyproj = wkt("POINT(-0.1276 51.5072)").distance(&wkt("POINT(151.2093 -33.8688)"), &Unlimited);
     assert_close(by_pyproj.unwrap(), 16_993_955.738_854_93, "London to Sydney");
@@ -96,33 +104,20 @@ fn distances_have_known_values() {
 
 #[test]
 fn areas_and_perimeters_have_known_values() {
-    // The numbers are those of pyproj's `Geod(a=6371008.8, f=0)`.
-    let by_pyproj = [
-        ("10 50, 11 50, 11 51, 10 51, 10 50", 7_864_434_349.023_865, 363_841.242_883_691_8),
-        ("170 -10, -170 -10, -170 40, 170 40, 170 -10", 11_646_699_598_295.879, 15_009_294.733_773_194),
-        (
-            "170 0, 180 0, -180 0, -170 0, -170 9, -180 9, 180 9, 170 9, 170 0",
-            2_221_946_054_618.018,
-            6_421_866.306_681_564,
-        ),
-        ("0 80, 90 80, 180 80, -90 80, 0 80", 2_485_429_680_512.468_8, 6_274_090.893_325_773),
-        ("0 -40, 120 -50, 240 -60, 0 -40", 29_445_389_735_944.562, 22_700_455.250_499_23),
-        (
-            "-180 -84, -90 -73, 0 -70, 90 -66, 180 -84, 180 -90, -180 -90, -180 -84",
-            6_719_995_706_178.344,
-            12_406_217.373_506_85,
-        ),
-    ];
     let band = WORLD / 2.0;
-    let exact = [
+    // The slanted edge of the triangle is the elliptic integral of the second kind, times the root of 2, for the parameter 1/2.
+    let slanted = 2_f64.sqrt() * 1.350_643_881_047_675_5 * EARTH_RADIUS;
+    for (ring, area, perimeter) in [
         ("-180 -90, 180 -90, 180 90, -180 90, -180 -90", WORLD, 360.0 * DEGREE),
         ("-180 -30, 180 -30, 180 30, -180 30, -180 -30", band, (120.0 + 360.0 * 3_f64.sqrt()) * DEGREE),
         ("-135 -90, 135 -90, 135 90, -135 90, -135 -90", WORLD * 0.75, 360.0 * DEGREE),
-        ("0 0, 90 0, 0 90, 0 0", WORLD / 8.0, 270.0 * DEGREE),
+        ("170 0, -170 0, -170 60, 170 60, 170 0", band * 340.0 / 360.0 * 0.75_f64.sqrt(), 630.0 * DEGREE),
+        ("170 0, 190 0, 190 60, 170 60, 170 0", band * 20.0 / 360.0 * 0.75_f64.sqrt(), 150.0 * DEGREE),
+        ("0 0, 90 0, 90 90, 0 90, 0 0", WORLD / 8.0, 270.0 * DEGREE),
+        ("0 0, 90 0, 0 90, 0 0", EARTH_RADIUS * EARTH_RADIUS, 180.0 * DEGREE + slanted),
         ("0 0, 1e-9 0, 1e-9 1e-9, 0 1e-9, 0 0", 1e-18 * DEGREE * DEGREE, 4e-9 * DEGREE),
         ("-135 0, 0 0, 135 0, 135 90, -135 90, -135 0", WORLD * 0.375, 450.0 * DEGREE),
-    ];
-    for (ring, area, perimeter) in by_pyproj.into_iter().chain(exact) {
+    ] {
         for ring in [ring.to_owned(), Vec::from_iter(ring.rsplit(',')).join(",")] {
             let polygon = wkt(&format!("POLYGON(({ring}))"));
             assert_close(polygon.area(&Unlimited).unwrap(), area, &ring);
@@ -134,12 +129,13 @@ fn areas_and_perimeters_have_known_values() {
     let tiny = wkt(&format!("POLYGON((100 60, {0} 60, {0} {1}, 100 {1}, 100 60))", 100.0 + side, 60.0 + side));
     assert!((tiny.area(&Unlimited).unwrap() / (side * DEGREE).powi(2) - 0.5).abs() < 1e-10);
 
-    let mixed =
-        wkt("GEOMETRYCOLLECTION(POLYGON((-180 -90, 180 -90, 180 90, -180 90, -180 -90), (0 0, 90 0, 0 90, 0 0)), \
-         LINESTRING(175 0, -175 0), POINT(1 1))");
+    let mixed = wkt(
+        "GEOMETRYCOLLECTION(POLYGON((-180 -90, 180 -90, 180 90, -180 90, -180 -90), (0 0, 90 0, 90 90, 0 90, 0 0)), \
+         LINESTRING(175 0, -175 0), POINT(1 1))",
+    );
     assert_close(mixed.area(&Unlimited).unwrap(), WORLD * 0.875, "area");
     assert_close(mixed.perimeter(&Unlimited).unwrap(), 630.0 * DEGREE, "perimeter");
-    assert_close(mixed.length(&Unlimited).unwrap(), 640.0 * DEGREE, "length");
+    assert_close(mixed.length(&Unlimited).unwrap(), 980.0 * DEGREE, "length");
 }
 
 #[test]
@@ -156,25 +152,57 @@ fn only_longitudes_and_latitudes_are_measured() {
 }
 
 #[test]
+fn longitudes_may_span_four_turns() {
+    let origin = wkt("POINT(0 0)");
+    let longest = wkt("LINESTRING(-720 60, 720 60)");
+    assert_close(longest.length(&Unlimited).unwrap(), 720.0 * DEGREE, "length");
+    assert_close(longest.distance(&origin, &Unlimited).unwrap(), 60.0 * DEGREE, "distance");
+
+    for line in ["LINESTRING(-720 60, 721 60)", "LINESTRING(-1e308 60, 1e308 60)"].map(wkt) {
+        let buffer = line.metric_buffer(1.0, &Unlimited).map(|buffer| buffer.points() as f64);
+        for result in [origin.distance(&line, &Unlimited), line.area(&Unlimited), line.length(&Unlimited), buffer] {
+            assert!(matches!(&result, Err(Error::TooLarge(message)) if message.contains("1440")), "{result:?}");
+        }
+        assert_eq!(line.windows_within(1.0, 16), None);
+        assert!(origin.windows_within(1.0, 16).unwrap()[0].meets(&line.index_bounds().unwrap()));
+    }
+
+    let far = ["LINESTRING(1e308 0, 1e308 9)", "LINESTRING(-1e308 0, -1e308 9)", "LINESTRING(1e17 0, 1e17 9)"].map(wkt);
+    for (a, b) in far.iter().zip(far.iter().cycle().skip(1)) {
+        assert!(a.distance(b, &Unlimited).is_ok_and(|metres| metres <= 180.0 * DEGREE));
+    }
+}
+
+/// The least angle from any end of one outline to any edge of another one. Ends of edges are not measured to single points.
+fn from_all_ends(a: &Outline, b: &Outline) -> f64 {
+    let mut least = f64::INFINITY;
+    for ours in a.edges(a.root()) {
+        for theirs in b.edges(b.root()).filter(|theirs| ours.is_point() || !theirs.is_point()) {
+            for end in ours.ends {
+                least = least.min(angle_to_edge(end, theirs, &Unlimited).unwrap());
+            }
+        }
+    }
+    least
+}
+
+#[test]
 fn the_tree_finds_the_least_of_all_pairs() {
     let random = &mut StdRng::seed_from_u64(1);
     let mut apart = 0;
-    for _ in 0..3000 {
+    for _ in 0..beam_env::sim::amount(600, 20_000) {
         let (a, b) = (random_geometry(random), random_geometry(random));
         let metres = a.distance(&b, &Unlimited).unwrap();
         assert_eq!(Ok(metres), b.distance(&a, &Unlimited), "{:?} {:?}", a.shape(), b.shape());
         assert!((0.0..=180.0 * DEGREE + 1e-6).contains(&metres));
 
-        let (a, b) = (a.outline(&Unlimited).unwrap(), b.outline(&Unlimited).unwrap());
-        if metres > 0.0 && a.parallels().chain(b.parallels()).all(|latitude| latitude == 90.0) {
-            let pairs = a.arcs(a.root()).flat_map(|ours| b.arcs(b.root()).map(move |theirs| ours.separation(&theirs)));
-            let least = pairs.map(Separation::radians).fold(PI, f64::min);
-            assert_eq!(nearest::between(a, b, &Unlimited), Ok(least));
-            assert!((metres - least * EARTH_RADIUS).abs() < 1e-6);
+        if metres > 0.0 && a.points() + b.points() > 2 {
+            let (a, b) = (a.outline(&Unlimited).unwrap(), b.outline(&Unlimited).unwrap());
+            assert_eq!(metres, from_all_ends(a, b).min(from_all_ends(b, a)) * EARTH_RADIUS);
             apart += 1;
         }
     }
-    assert!(apart > 1000, "{apart}");
+    assert!(apart > 200, "{apart}");
 }
 
 /// A budget with that many steps left.
@@ -203,9 +231,42 @@ fn large_borders_take_few_steps_and_can_be_stopped() {
     let steps = |steps| Steps(Cell::new(steps));
 
     assert_eq!(country.area(&steps(POINTS)), Err(Error::Stopped));
-    assert_eq!(country.distance(&wkt("POINT(30 0)"), &steps(POINTS * 500)), Err(Error::Stopped));
+    assert_eq!(country.distance(&wkt("POINT(30 0)"), &steps(POINTS * 400)), Err(Error::Stopped));
     assert!(country.distance(&around, &steps(POINTS * 20_000)).is_ok_and(|metres| metres > 0.09 * DEGREE));
     for point in ["POINT(30 1)", "POINT(3 -50)", "POINT(7.1 7.1)"] {
         assert!(country.distance(&wkt(point), &steps(30_000)).is_ok_and(|metres| metres > 0.0), "{point}");
     }
+    let long_edge = wkt("LINESTRING(-150 10.1, 150 10.1)");
+    assert_close(country.distance(&long_edge, &steps(300_000)).unwrap(), 0.1 * DEGREE, "to a long edge");
+}
+
+#[test]
+fn long_edges_take_bounded_memory_and_work() {
+    const POINTS: usize = 20_000;
+    struct Bytes(Cell<usize>);
+    impl Budget for Bytes {
+        fn reserve(&self, bytes: usize) -> Result<()> {
+            self.0.set(self.0.get().checked_sub(bytes).ok_or(Error::Stopped)?);
+            Ok(())
+        }
+
+        fn work(&self, _: usize) -> Result<()> {
+            Ok(())
+        }
+    }
+
+    let corner = |n: usize| ([-150.0, 150.0][n % 2], n as f64 * 60.0 / POINTS as f64);
+    let zigzag = wkt("").with_shape(LineString::from_iter((0..POINTS).map(corner)).into());
+    let point = wkt("POINT(0.5 30)");
+    let steps = |steps| Steps(Cell::new(steps));
+
+    assert!(zigzag.distance(&point, &Bytes(Cell::new(zigzag.bytes()))).is_ok_and(|metres| metres < 0.003 * DEGREE));
+    assert_eq!(zigzag.distance(&point, &steps(POINTS * 10)), Err(Error::Stopped));
+    assert!(zigzag.distance(&point, &steps(POINTS * 3000)).is_ok());
+    assert_eq!(zigzag.length(&steps(POINTS * 1000)), Err(Error::Stopped));
+    assert!(matches!(zigzag.metric_buffer(1.0, &Unlimited), Err(Error::TooLarge(_))));
+
+    // The distance is nearly the same all along these edges.
+    let (edge, beside) = (wkt("LINESTRING(-170 40, 170 41)"), wkt("LINESTRING(-170 40.00000001, 170 41.00000001)"));
+    assert!(edge.distance(&beside, &steps(30_000)).is_ok_and(|metres| (0.0011..0.0012).contains(&metres)));
 }

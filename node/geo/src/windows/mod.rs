@@ -1,6 +1,7 @@
 //! The boxes that a spatial index stores for a geometry, and the boxes in which it searches for the neighbours of one.
 //!
-//! A stored box contains the geometry both as it is in the plane and as it is on the sphere, so one index serves relations and distances.
+//! Relations and distances take an edge for the same straight line, so one stored box serves both.
+//!
 //! To cover a geometry with windows, its large parts are cut into strips from south to north. The strips and the small parts are then
 //! divided into the groups that leave out the most area.
 
@@ -9,8 +10,8 @@ mod groups;
 mod tests;
 
 use crate::sphere::parts::{Part, each_part};
-use crate::sphere::{EARTH_RADIUS, latitudes, ring_area, sin_cos, wrap};
-use crate::{Bounds, Geometry, Unlimited};
+use crate::sphere::{EARTH_RADIUS, sin_cos, wrap};
+use crate::{Bounds, Geometry};
 use geo_types::{Coord, Rect};
 
 /// The least x and y, and the greatest x and y.
@@ -31,30 +32,18 @@ const COORDINATE_MAX: f64 = 1e30;
 /// Covers the rounding of a coordinate or a distance: as a share of it, and in degrees.
 const MARGIN: f64 = 1e-9;
 
-/// Where the edges of a geometry run.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Edges {
-    Straight,
-    /// Both the straight edges and the arcs.
-    Curved,
-}
-
 impl Geometry {
-    /// The box for an index; none if the geometry is empty. It takes linear time.
-    ///
-    /// The box contains the geometry in the plane. If the geometry can be measured, the box also contains its arcs and the poles that
-    /// its rings surround, with all longitudes if an edge spans more than 180 degrees.
+    /// The box for an index, which is the extent; none if the geometry is empty.
     pub fn index_bounds(&self) -> Option<Bounds> {
-        let mut extent = sides(self.extent()?);
-        if self.is_on_sphere() && !matches!(self.shape(), geo_types::Geometry::Point(_)) {
-            each_part(self.shape(), |part| extent = union(extent, part_extent(part, Edges::Curved)));
-        }
-        Some(Bounds::around(extent))
+        let extent = sides(self.extent()?);
+        // Every distance from a geometry with too many turns fails, so every search must find it.
+        let has_too_many_turns = self.is_on_sphere() && !self.has_few_turns();
+        Some(if has_too_many_turns { Bounds::ALL } else { Bounds::around(extent) })
     }
 
     /// At most `max` boxes, but at least one, that cover the geometry in the plane. An empty geometry has none.
     pub fn windows(&self, max: usize) -> Vec<Bounds> {
-        self.cover(Edges::Straight, max).into_iter().map(Bounds::around).collect()
+        self.cover(max).into_iter().map(Bounds::around).collect()
     }
 
     /// Boxes that meet the [`index_bounds`](Self::index_bounds) of every geometry in CRS84 whose distance from this one is at most
@@ -63,7 +52,7 @@ impl Geometry {
     /// There are at most `max` boxes. Four of them are outside of the usual longitudes and latitudes, where most indexes have nothing,
     /// and the antimeridian may cut a box in two. So the only box is the whole plane if `max` is less than 6.
     pub fn windows_within(&self, metres: f64, max: usize) -> Option<Vec<Bounds>> {
-        if self.is_empty() || !self.is_on_sphere() {
+        if self.is_empty() || !self.is_on_sphere() || !self.has_few_turns() {
             return None;
         }
         let degrees = (metres.max(0.0) / EARTH_RADIUS).to_degrees() * (1.0 + MARGIN) + MARGIN;
@@ -71,7 +60,7 @@ impl Geometry {
         let mut windows = Vec::with_capacity(6);
         for count in [room, room / 2] {
             windows.clear();
-            self.cover(Edges::Curved, count).into_iter().for_each(|extent| widen(extent, degrees, &mut windows));
+            self.cover(count).into_iter().for_each(|extent| widen(extent, degrees, &mut windows));
             if windows.len() <= room {
                 break;
             }
@@ -88,14 +77,14 @@ impl Geometry {
         Some(windows)
     }
 
-    fn cover(&self, edges: Edges, max: usize) -> Vec<Extent> {
+    fn cover(&self, max: usize) -> Vec<Extent> {
         let Some(whole) = self.extent().map(sides) else { return Vec::new() };
         if let geo_types::Geometry::Point(_) = self.shape() {
             return vec![whole];
         }
         let (mut all, mut parts, mut areas) = (NOWHERE, 0, 0.0);
         each_part(self.shape(), |part| {
-            let extent = part_extent(part, edges);
+            let extent = part_extent(part);
             if extent != NOWHERE {
                 all = union(all, extent);
                 parts += 1;
@@ -110,13 +99,12 @@ impl Geometry {
         let mut boxes = if parts > GRID * GRID / 4 { vec![NOWHERE; GRID * GRID] } else { Vec::new() };
         let has_grid = !boxes.is_empty();
         each_part(self.shape(), |part| {
-            let extent = part_extent(part, edges);
+            let extent = part_extent(part);
             if extent == NOWHERE {
                 return;
             }
-            let is_large = area(extent, 0.0) > areas * STRIPS_SHARE;
-            if is_large && (edges == Edges::Straight || !part.paths().any(wraps)) {
-                boxes.extend(strips(part, extent, edges, max.saturating_mul(2).min(STRIPS_MAX)));
+            if area(extent, 0.0) > areas * STRIPS_SHARE {
+                boxes.extend(strips(part, extent, max.saturating_mul(2).min(STRIPS_MAX)));
             } else if has_grid {
                 let cell = &mut boxes[grid_line(extent, all, 0) * GRID + grid_line(extent, all, 1)];
                 *cell = union(*cell, extent);
@@ -129,39 +117,12 @@ impl Geometry {
     }
 }
 
-fn part_extent(part: Part<'_>, edges: Edges) -> Extent {
-    let mut extent = NOWHERE;
-    for path in part.paths() {
-        extent = path.iter().fold(extent, |extent, point| union(extent, [point.x, point.y, point.x, point.y]));
-        if edges == Edges::Straight {
-            continue;
-        }
-        for edge in path.windows(2) {
-            let [south, north] = latitudes(edge[0], edge[1]);
-            extent = union(extent, [edge[0].x, south, edge[0].x, north]);
-        }
-        if wraps(path) {
-            let is_ring = matches!(part, Part::Polygon(_));
-            let latitude = is_ring.then(|| surrounded_pole(path)).flatten().unwrap_or(path[0].y);
-            extent = union(extent, [-180.0, latitude, 180.0, latitude]);
-        }
-    }
-    extent
-}
-
-/// Whether an arc of the path leaves the longitudes between its ends.
-fn wraps(path: &[Coord]) -> bool {
-    path.windows(2).any(|edge| (edge[1].x - edge[0].x).abs() > 180.0)
-}
-
-/// The latitude of the pole that is inside of a ring.
-fn surrounded_pole(ring: &[Coord]) -> Option<f64> {
-    let area = ring_area(ring, &Unlimited).ok().filter(|area| area.turns != 0)?;
-    Some(if area.is_northern { 90.0 } else { -90.0 })
+fn part_extent(part: Part<'_>) -> Extent {
+    part.paths().flatten().fold(NOWHERE, |extent, point| union(extent, [point.x, point.y, point.x, point.y]))
 }
 
 /// Cuts the box of a part into strips, each from the lowest to the highest edge in it. The inside of a polygon is between these edges.
-fn strips(part: Part<'_>, [west, _, east, _]: Extent, edges: Edges, count: usize) -> Vec<Extent> {
+fn strips(part: Part<'_>, [west, _, east, _]: Extent, count: usize) -> Vec<Extent> {
     let border = |strip: usize| {
         if strip == count { east } else { (west + (east - west) * (strip as f64 / count as f64)).min(east) }
     };
@@ -177,9 +138,8 @@ fn strips(part: Part<'_>, [west, _, east, _]: Extent, edges: Edges, count: usize
             while strips[first][2] < left.x {
                 first += 1;
             }
-            let curved = (edges == Edges::Curved).then(|| latitudes(*from, *to));
             for strip in strips[first..].iter_mut().take_while(|strip| strip[0] <= right.x) {
-                let [low, high] = curved.unwrap_or_else(|| heights(left, right, [strip[0], strip[2]]));
+                let [low, high] = heights(left, right, [strip[0], strip[2]]);
                 strip[1] = strip[1].min(low);
                 strip[3] = strip[3].max(high);
             }

@@ -23,8 +23,8 @@ const BATCH_EDGES: usize = 1000;
 /// Unions that are united at once.
 const UNIONS_AT_ONCE: usize = 16;
 
-/// The share of the radius by which the arcs that stand for a parallel may be off.
-const PARALLEL_SHARE: f64 = 0.0005;
+/// The share of the radius by which the great-circle arcs that stand for an edge may be off.
+const ARC_SHARE: f64 = 0.0005;
 
 /// Steps to convert a point to a vector, or to decide whether it is in a bay.
 const VERTEX_STEPS: usize = 100;
@@ -72,26 +72,24 @@ impl Margin {
         Ok(union)
     }
 
-    /// The vertices of a path. On the sphere, an arc joins each to the next, so a whole parallel becomes many arcs.
+    /// The vertices of a path. On the sphere, a great-circle arc joins each to the next, so a long edge becomes many arcs.
     fn vectors(&self, points: &[Coord], meter: &mut Meter) -> Result<Vec<Vector>> {
         let surface = self.pen.surface;
         if surface == Surface::Plane {
             return Ok(points.iter().map(|point| surface.vector(*point)).collect());
         }
 
-        // An arc over s radians of longitude is at most s² / 16 away from its parallel.
-        let degrees_max = (4.0 * self.pen.tolerance(PARALLEL_SHARE).sqrt()).to_degrees();
+        let tolerance = self.pen.tolerance(ARC_SHARE);
         let mut path = Vec::with_capacity(points.len());
         path.push(surface.vector(points[0]));
-        for piece in world::pieces(points, meter)? {
-            if piece.course == Course::Parallel && piece.from.y.abs() < 90.0 {
-                let arcs = (piece.east.abs() / degrees_max).ceil() as usize;
+        for edge in points.windows(2) {
+            let course = Course { from: edge[0], to: edge[1] };
+            let arcs = course.arcs(tolerance);
+            if arcs > 1 {
                 meter.hold_edges(path.len() + arcs)?;
-                meter.spend(arcs * VERTEX_STEPS)?;
-                let longitudes = (1..arcs).map(|arc| piece.from.x + piece.east * arc as f64 / arcs as f64);
-                path.extend(longitudes.map(|x| surface.vector(Coord { x, y: piece.from.y })));
             }
-            path.push(surface.vector(piece.to));
+            meter.spend(arcs * VERTEX_STEPS)?;
+            path.extend((1..=arcs).map(|arc| surface.vector(course.at(arc as f64 / arcs as f64))));
         }
         Ok(path)
     }

@@ -2,9 +2,6 @@
 //!
 //! A buffer is the interior of the polygons together with the [`Margin`] around all points, lines and rings. With a negative
 //! radius, it is the interior without the margin of the rings.
-//!
-//! On the sphere, a polygon has two interiors: relations use the one with straight edges, and measures the one with arcs. A
-//! buffer grows from both and shrinks into both, so that no gap opens between a long edge and its arc.
 
 mod margin;
 mod outline;
@@ -13,8 +10,8 @@ mod world;
 
 pub(super) use surface::Surface;
 
-use super::exact::{dot, double_area};
-use super::overlay::{Fill, Operation, Overlay};
+use super::exact::dot;
+use super::overlay::{Operation, Overlay};
 use super::{Meter, Parts};
 use crate::Result;
 use geo_types::{Coord, Polygon};
@@ -54,7 +51,7 @@ pub(super) fn around(parts: &Parts, surface: Surface, radius: f64, meter: &mut M
     let mut polygons = margin.finish(meter)?;
 
     if !parts.rings.is_empty() {
-        let mut overlay = interior(parts, pen, if grows { Operation::Union } else { Operation::Intersection }, meter)?;
+        let mut overlay = interior(parts, pen, meter)?;
         overlay.add_result(1, &polygons, meter)?;
         polygons = overlay.finish(if grows { Operation::Union } else { Operation::Difference }, meter)?.polygons;
     }
@@ -74,44 +71,20 @@ fn coarseness(parts: &Parts, surface: Surface, radius: f64, meter: &mut Meter) -
     Ok(COARSENESS.iter().find(|(radii, _)| length > radii * radius).map_or(1.0, |(_, factor)| *factor))
 }
 
-/// An overlay whose operand 0 is roughly the area of the polygons. `of_both` combines their two interiors on the sphere.
-fn interior(parts: &Parts, pen: Pen, of_both: Operation, meter: &mut Meter) -> Result<Overlay> {
+/// An overlay whose operand 0 is roughly the area of the polygons.
+fn interior(parts: &Parts, pen: Pen, meter: &mut Meter) -> Result<Overlay> {
     let tolerance = pen.share(INTERIOR_SHARE);
-    let mut straight = Overlay::default();
-    if pen.surface == Surface::Plane {
-        for ring in &parts.rings {
-            straight.add_ring(0, &thinned(ring.points, tolerance), ring.winding, meter)?;
-        }
-        return Ok(straight);
-    }
-
-    let mut curved_rings = vec![];
-    let mut curved_points = 0;
-    let mut is_any_curved = false;
+    let mut overlay = Overlay::default();
     for ring in &parts.rings {
-        let points = thinned(ring.points, tolerance.to_degrees());
-        Unrolled::straight(&points).add_to(&mut straight, 0, ring.winding, meter)?;
-
-        let curved = Unrolled::along_arcs(&points, tolerance, meter)?;
-        is_any_curved |= curved.shifted(0.0) != points;
-        curved_points += curved.len();
-        meter.hold_edges(curved_points)?;
-        curved_rings.push((curved, ring.is_shell));
+        match pen.surface {
+            Surface::Plane => overlay.add_ring(0, &thinned(ring.points, tolerance), ring.winding, meter)?,
+            Surface::Sphere => {
+                let points = thinned(ring.points, tolerance.to_degrees());
+                Unrolled::straight(&points).add_to(&mut overlay, ring.winding, meter)?;
+            }
+        }
     }
-    if !is_any_curved {
-        return Ok(straight);
-    }
-
-    // An arc of a shell can pass on the wrong side of a hole, which must not become area then.
-    let mut both = straight;
-    both.set_fill(1, Fill::Positive);
-    for (ring, is_shell) in curved_rings {
-        let is_counterclockwise = double_area(&ring.shifted(0.0)) >= 0.0;
-        ring.add_to(&mut both, 1, if is_counterclockwise == is_shell { 1 } else { -1 }, meter)?;
-    }
-    let mut combined = Overlay::default();
-    combined.add_result(0, &both.finish(of_both, meter)?.polygons, meter)?;
-    Ok(combined)
+    Ok(overlay)
 }
 
 /// The ring with one edge for each stretch that stays within `distance` of its start.

@@ -66,16 +66,7 @@ pub(super) fn dissolve(parts: &Parts, meter: &mut Meter) -> Result<Pieces> {
 pub(super) struct Overlay {
     edges: Vec<Edge>,
     points: Vec<Probe>,
-    fills: [Fill; 2],
     next_source: u32,
-}
-
-/// The winding numbers at which an operand has area.
-#[derive(Clone, Copy, Default)]
-pub(super) enum Fill {
-    #[default]
-    NonZero,
-    Positive,
 }
 
 /// An edge of one or more lines and rings. Its left side, seen from `a`, is called above.
@@ -130,10 +121,6 @@ impl Overlay {
         self.edges.len()
     }
 
-    pub fn set_fill(&mut self, operand: usize, fill: Fill) {
-        self.fills[operand] = fill;
-    }
-
     /// Adds a closed ring. `winding` is 1 if the area is to its left, and -1 if it is to its right.
     pub fn add_ring(&mut self, operand: usize, points: &[Coord], winding: i32, meter: &mut Meter) -> Result<()> {
         let mut windings = [0; 2];
@@ -182,12 +169,12 @@ impl Overlay {
     }
 
     pub fn finish(self, operation: Operation, meter: &mut Meter) -> Result<Pieces> {
-        let Self { mut edges, mut points, fills, .. } = self;
+        let Self { mut edges, mut points, .. } = self;
         noding::place(&mut points, &edges, meter)?;
         noding::cut(&mut edges, meter)?;
         let swept = sweep::sweep(&edges, &mut points, meter)?;
 
-        let selection = select::Selection { edges: &edges, swept: &swept, fills, operation };
+        let selection = select::Selection { edges: &edges, swept: &swept, operation };
         Ok(Pieces {
             points: selection.points(&points),
             lines: selection.lines(meter)?,

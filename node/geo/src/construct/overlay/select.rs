@@ -2,7 +2,7 @@
 
 use super::noding::either;
 use super::sweep::Swept;
-use super::{Edge, Fill, Operation, Probe};
+use super::{Edge, Operation, Probe};
 use crate::Result;
 use crate::construct::Meter;
 use crate::construct::exact::order;
@@ -11,7 +11,6 @@ use geo_types::{Coord, LineString};
 pub(super) struct Selection<'a> {
     pub edges: &'a [Edge],
     pub swept: &'a Swept,
-    pub fills: [Fill; 2],
     pub operation: Operation,
 }
 
@@ -48,7 +47,7 @@ impl Selection<'_> {
     /// The points of the result that are on none of its lines and polygons.
     pub fn points(&self, probes: &[Probe]) -> Vec<Coord> {
         let is_isolated = |probe: &&Probe| {
-            let covers = either(probe.is_on_edge, self.is_filled(probe.winding));
+            let covers = either(probe.is_on_edge, is_filled(probe.winding));
             self.operation.keeps(either(probe.is_point, covers)) && !self.operation.keeps(covers)
         };
         let mut points = Vec::from_iter(probes.iter().filter(is_isolated).map(|probe| probe.at));
@@ -75,17 +74,15 @@ impl Selection<'_> {
 
     /// For each operand, whether it has area beneath an edge; and the same above the edge.
     fn sides(&self, index: usize) -> [[bool; 2]; 2] {
-        [self.swept.beneath[index], self.swept.above(self.edges, index as u32)].map(|side| self.is_filled(side.winding))
-    }
-
-    fn is_filled(&self, winding: [i32; 2]) -> [bool; 2] {
-        [0, 1].map(|operand| match self.fills[operand] {
-            Fill::NonZero => winding[operand] != 0,
-            Fill::Positive => winding[operand] > 0,
-        })
+        [self.swept.beneath[index], self.swept.above(self.edges, index as u32)].map(|side| is_filled(side.winding))
     }
 
     fn is_junction(&self, point: Coord) -> bool {
         self.swept.junctions.binary_search_by(|junction| order(junction.at, point)).is_ok()
     }
+}
+
+/// For each operand, whether it has area where its rings wind that often.
+fn is_filled(winding: [i32; 2]) -> [bool; 2] {
+    winding.map(|count| count != 0)
 }
