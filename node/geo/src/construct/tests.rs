@@ -95,6 +95,19 @@ fn areas_add_up_when_results_are_combined_again() {
     }
 }
 
+/// Each long edge has its side of the buffer deep inside of that of the opposite edge, where a loop in it would leave a hole.
+#[test]
+fn the_buffer_of_a_thin_polygon_near_a_pole_has_no_holes() {
+    let strip = wkt(
+        "POLYGON((6.3 -83.74,2.15 -84.09,52.83 -83.89,78.27 -83.83,90.45 -83.61,50.94 -83.64,10.32 -83.45,6.3 -83.74))",
+    );
+    for kilometres in 230..270 {
+        let buffer = strip.metric_buffer(f64::from(kilometres) * 1e3, &Unlimited).unwrap();
+        let is_whole = matches!(buffer.shape(), geo::Geometry::Polygon(polygon) if polygon.interiors().is_empty());
+        assert!(is_whole, "{kilometres} km");
+    }
+}
+
 /// Long borders are simplified, bridged and united in stretches; the distance does none of that.
 #[test]
 #[ignore = ".ci/long large"]

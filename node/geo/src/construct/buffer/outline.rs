@@ -28,6 +28,9 @@ const SIMPLIFIED_AT_ONCE: usize = 512;
 /// A turn that is this close to a half turn counts as one to the left.
 const REVERSAL: f64 = 1e-6;
 
+/// The share of an edge that a mitre may cut off at each end.
+const MITRE_SHARE_MAX: f64 = 0.4;
+
 /// Draws outlines at one distance.
 #[derive(Clone, Copy)]
 pub(super) struct Pen {
@@ -112,10 +115,19 @@ impl Pen {
             let start = surface.any_direction(centre);
             trace(&self.arc(centre, [start, start], TAU), CIRCLE_EDGES)?;
         } else {
+            let corner = |index: usize| [0, 1, 2].map(|ahead| cycle[(index + ahead) % cycle.len()]);
+            let mut mitre_before = self.mitre(corner(cycle.len() - 1));
             for index in 0..cycle.len() {
-                let [a, b, c] = [0, 1, 2].map(|ahead| cycle[(index + ahead) % cycle.len()]);
+                let [a, b, c] = corner(index);
                 let (before, after) = (surface.right(a, b), surface.right(b, c));
-                trace(&|share| surface.moved(surface.between(a, b, share), before, radius), 1)?;
+                let mitre = self.mitre([a, b, c]);
+                let [head, tail] = [mitre_before, mitre].map(|cut| cut.map_or(0.0, |cut| cut / (b - a).length()));
+                let along = |share: f64| surface.between(a, b, head + share * (1.0 - head - tail));
+                trace(&|share| surface.moved(along(share), before, radius), 1)?;
+                mitre_before = mitre;
+                if mitre.is_some() {
+                    continue;
+                }
 
                 let turn = self.turn(b, before, after);
                 if turn > 0.0 || self.is_gentle(-turn, (b - a).length().min((c - b).length())) {
@@ -139,6 +151,21 @@ impl Pen {
             let direction = if share == 1.0 { to } else { from * cosine + ahead * sine };
             self.surface.moved(centre, direction, self.radius)
         }
+    }
+
+    /// How far before and after a gentle right turn on the sphere the curves of its two edges meet. The outline is cut there. It would
+    /// otherwise run back and forth, and the errors of tracing would make loops of that, which cancel other parts of the buffer.
+    fn mitre(self, [a, b, c]: [Vector; 3]) -> Option<f64> {
+        if self.surface == Surface::Plane {
+            return None;
+        }
+        let angle = -self.turn(b, self.surface.right(a, b), self.surface.right(b, c));
+        if angle <= 0.0 || angle >= 1.0 {
+            return None;
+        }
+        let sine = libm::tan(self.radius) * libm::tan(angle / 2.0);
+        let shorter_edge = (b - a).length().min((c - b).length());
+        (0.0..=shorter_edge * MITRE_SHARE_MAX).contains(&sine).then(|| libm::asin(sine))
     }
 
     /// Whether the curve can skip the vertex of a right turn, because both edges cover the corner that it then cuts off.
