@@ -14,6 +14,9 @@ pyproj = import_module("pyproj")
 SPHERE = pyproj.Geod(a=6371008.8, f=0)
 TYPES = ["POINT", "LINESTRING", "POLYGON", "MULTIPOINT", "MULTILINESTRING", "MULTIPOLYGON", "GEOMETRYCOLLECTION"]
 
+# The points of an edge among which the nearest ones are sought.
+SAMPLES = 48
+
 Position = tuple[float, float]
 
 
@@ -83,7 +86,7 @@ def route(random: Random) -> list[Position]:
 
 
 def region(random: Random) -> list[Position]:
-    """A closed ring that does not cross itself on the sphere, with a radius from 100 m to 3,000 km."""
+    """A closed ring with corners from 30 m to 3,000 km around a place. At the antimeridian, it may cross itself."""
     centre = place(random)
     metres = 10 ** random.uniform(2, 6.5)
     corners = random.randint(5, 9)
@@ -92,14 +95,57 @@ def region(random: Random) -> list[Position]:
     return (ring + ring[:1])[:: random.choice([1, -1])]
 
 
+def along(start: Position, end: Position, share: float) -> Position:
+    """A point of an edge, which is straight in longitude and latitude."""
+    latitude = start[1] + (end[1] - start[1]) * share
+    return start[0] + (end[0] - start[0]) * share, max(-90, min(90, latitude))
+
+
 def metres_to_path(point: Position, path: list[Position]) -> float:
-    """The distance to great-circle arcs, by a right triangle from the azimuth and the distance that pyproj gives."""
-    distances = [float(SPHERE.inv(*point, *vertex)[2]) for vertex in path]
-    for start, end in pairwise(path):
-        along, _, length = SPHERE.inv(*start, *end)
-        towards, _, metres = SPHERE.inv(*start, *point)
-        angle, hypotenuse = math.radians(towards - along), metres / SPHERE.a
-        foot = math.atan2(math.sin(hypotenuse) * math.cos(angle), math.cos(hypotenuse))
-        if 0 < foot * SPHERE.a < length:
-            distances.append(abs(math.asin(math.sin(hypotenuse) * math.sin(angle))) * SPHERE.a)
-    return min(distances)
+    if len(path) == 1:
+        return float(SPHERE.inv(*point, *path[0])[2])
+    return min(metres_to_edge(point, start, end) for start, end in pairwise(path))
+
+
+def metres_to_edge(point: Position, start: Position, end: Position) -> float:
+    """The least of pyproj's distances to points of the edge. They get denser around each minimum."""
+
+    def metres(share: float) -> float:
+        return float(SPHERE.inv(*point, *along(start, end, share))[2])
+
+    def narrowed(share: float) -> float:
+        least, step = metres(share), 1 / SAMPLES
+        for _ in range(48):
+            step /= 2
+            others = [max(share - step, 0), min(share + step, 1)]
+            least, share = min((least, share), *((metres(other), other) for other in others))
+        return least
+
+    samples = [metres(index / SAMPLES) for index in range(SAMPLES + 1)]
+    minima = [index for index, sample in enumerate(samples) if sample == min(samples[max(index - 1, 0) : index + 2])]
+    return min(narrowed(index / SAMPLES) for index in minima)
+
+
+def in_the_limit(measure: Callable[[list[Position]], float], path: list[Position]) -> float:
+    """The measure of a path whose edges are cut ever finer, by Richardson's extrapolation."""
+
+    def cut(steps: int) -> list[Position]:
+        return [along(start, end, step / steps) for start, end in pairwise(path) for step in range(steps)] + path[-1:]
+
+    return (4 * measure(cut(1000)) - measure(cut(500))) / 3
+
+
+def metres_along(path: list[Position]) -> float:
+    return in_the_limit(lambda points: SPHERE.geometry_length(shapely.LineString(points)), path)
+
+
+def square_metres_in(ring: list[Position]) -> float:
+    """Shapely's area in Lambert's cylindrical projection, which keeps areas."""
+    first = math.radians(ring[0][1])
+
+    def projected(position: Position) -> Position:
+        latitude = math.radians(position[1])
+        height = 2 * math.cos((latitude + first) / 2) * math.sin((latitude - first) / 2)
+        return math.radians(position[0]) * SPHERE.a, height * SPHERE.a
+
+    return in_the_limit(lambda points: shapely.Polygon(map(projected, points)).area, ring)

@@ -7,13 +7,16 @@ import re
 import sys
 from collections.abc import Callable, Sequence
 from functools import cache, partial, reduce
+from itertools import pairwise
 from random import Random
 from typing import Any
 from urllib.request import Request, urlopen
 
 from random_shapes import (
     SPHERE,
+    along,
     anywhere,
+    metres_along,
     metres_to_path,
     moved,
     on_grid,
@@ -21,6 +24,7 @@ from random_shapes import (
     region,
     route,
     shapely,
+    square_metres_in,
 )
 
 PREFIXES = """PREFIX geo: <http://www.opengis.net/ont/geosparql#>
@@ -239,34 +243,33 @@ def measures(random: Random, count: int) -> None:
     compare("metricDistance", points, lambda a, b: SPHERE.inv(a.x, a.y, b.x, b.y)[2])
 
     lines = [shapely.LineString(route(random)) for _ in range(count)]
-    compare("metricLength", [[line] for line in lines], SPHERE.geometry_length)
+    compare("metricLength", [[line] for line in lines], lambda line: metres_along(list(line.coords)))
     nearby = [
         [shapely.Point(moved(line.coords[0], random.uniform(0, 360), 10 ** random.uniform(0, 7))), line]
         for line in lines
     ]
-    compare(
-        "metricDistance",
-        nearby,
-        lambda p, line: 0 if p.intersects(line) else metres_to_path((p.x, p.y), list(line.coords)),
-    )
+    compare("metricDistance", nearby, lambda p, line: metres_to_path((p.x, p.y), list(line.coords)))
 
     polygons = [[shapely.Polygon(region(random))] for _ in range(count)]
-    compare("metricPerimeter", polygons, lambda polygon: SPHERE.geometry_area_perimeter(polygon)[1])
+    compare("metricPerimeter", polygons, lambda polygon: metres_along(list(polygon.exterior.coords)))
     check(
         "metricArea",
         polygons,
         lambda area, polygon: math.isclose(
-            area, abs(SPHERE.geometry_area_perimeter(polygon)[0]), rel_tol=1e-7, abs_tol=0.1
+            area, square_metres_in(list(polygon.exterior.coords)), rel_tol=1e-7, abs_tol=0.1
         ),
     )
 
 
 def is_metric_buffer(random: Random, buffer: Any, shape: Any, metres: float) -> bool:
-    """Tries points around the vertices, most of them close to the edge of the buffer."""
+    """Tries points around the vertices and edges, most of them close to the edge of the buffer."""
     path = [(x, y) for x, y in shapely.get_coordinates(shape).tolist()]
+    edges = list(pairwise(path)) or [(path[0], path[0])]
     for _ in range(60):
         share = random.choice([0.99, 1.01, random.uniform(0, 3)])
-        point = moved(random.choice(path), random.uniform(0, 360), metres * share)
+        start, end = random.choice(edges)
+        centre = along(start, end, random.choice([0, 1, random.random()]))
+        point = moved(centre, random.uniform(0, 360), metres * share)
         distance = metres_to_path(point, path)
         is_inside = shapely.intersects_xy(buffer, *point)
         if is_inside != (distance < metres) and abs(distance / metres - 1) > BUFFER_TOLERANCE:
