@@ -14,7 +14,7 @@ use crate::error::ClientError;
 use crate::statement::Statement;
 use beam_wire::database::DatabaseName;
 use beam_wire::own::own_statement;
-use beam_wire::settings::{ALLOW_WARNINGS, SETTINGS_GRAPH, SHAPES_GRAPH};
+use beam_wire::settings::{OF_VALIDATION, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_wire::{CallError, Code, Position, Term, Version};
 use futures::stream::{self, BoxStream, Stream, StreamExt, TryStreamExt};
 use std::fmt::Display;
@@ -332,8 +332,8 @@ fn is_of_load(quad: &Quad) -> bool {
 }
 
 fn governs_validation(quad: &Quad) -> bool {
-    let allows_warnings = matches!(&quad.0[1], Term::Iri(predicate) if predicate == ALLOW_WARNINGS);
-    is_in(quad, SHAPES_GRAPH) || (is_in(quad, SETTINGS_GRAPH) && allows_warnings)
+    let is_of_validation = matches!(&quad.0[1], Term::Iri(predicate) if OF_VALIDATION.contains(&predicate.as_str()));
+    is_in(quad, SHAPES_GRAPH) || (is_in(quad, SETTINGS_GRAPH) && is_of_validation)
 }
 
 /// The error of a copy that could not leave its target as it was.

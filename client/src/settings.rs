@@ -8,8 +8,8 @@ use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{
     ALLOW_WARNINGS, Analyzer, INFERENCE, ISOLATION, Inference, Isolation, LANGUAGE_TAGS, LanguageTags, ONTOLOGY_GRAPH,
-    PREFIX, PREFIXES_MAX, QUOTA, RESERVED, Ruleset, SETTINGS_GRAPH, SPATIAL_INDEX, SPATIAL_RELATIONS, TITLE,
-    UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name, quota_of,
+    PREFIX, PREFIXES_MAX, QUOTA, RESERVED, Ruleset, SETTINGS_GRAPH, SKIP_UNUSABLE, SPATIAL_INDEX, SPATIAL_RELATIONS,
+    TITLE, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name, quota_of,
 };
 use beam_wire::{Position, Term, TermId, Version};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,6 +47,8 @@ pub struct Settings {
     pub language_tags: LanguageTags,
     /// Describes the database to people.
     pub title: Option<String>,
+    /// Whether the constraints and targets of SHACL that cannot run are skipped, instead of refusing all shapes.
+    pub skip_unusable_shapes: bool,
 }
 
 impl Settings {
@@ -75,6 +77,9 @@ impl Settings {
                 }
                 (_, value) if predicate == ALLOW_WARNINGS => {
                     settings.allow_shacl_warnings |= TermId::of(&value) == RESERVED.union_is_on.object;
+                }
+                (_, value) if predicate == SKIP_UNUSABLE => {
+                    settings.skip_unusable_shapes |= TermId::of(&value) == RESERVED.union_is_on.object;
                 }
                 (_, value) if predicate == SPATIAL_RELATIONS => {
                     settings.spatial_relations |= TermId::of(&value) == RESERVED.union_is_on.object;
@@ -197,6 +202,15 @@ impl Client {
     /// As [`Client::set_union_default_graph`]; [`ClientError::Violation`] if the data has warnings that would then count.
     pub async fn set_allow_shacl_warnings(&self, is_on: bool) -> Result<Version, ClientError> {
         self.replace_setting(ALLOW_WARNINGS, &[is_on.to_string()]).await
+    }
+
+    /// Sets [`Settings::skip_unusable_shapes`], and returns the version from which that holds. It validates all data.
+    /// [`ValidationReport::skipped`](crate::ValidationReport::skipped) lists what is skipped.
+    ///
+    /// # Errors
+    /// As [`Client::set_union_default_graph`]; [`beam_wire::Code::Invalid`] if it is turned off while a stored shape cannot run.
+    pub async fn set_skip_unusable_shapes(&self, is_on: bool) -> Result<Version, ClientError> {
+        self.replace_setting(SKIP_UNUSABLE, &[is_on.to_string()]).await
     }
 
     /// Sets [`Settings::spatial_relations`], and returns the version from which that holds.

@@ -4,7 +4,9 @@ use crate::{Client, ClientError, Statement};
 use beam_wire::message::options::Purpose;
 use beam_wire::message::request::Validation;
 use beam_wire::released::{axioms_text, validation_text};
+use beam_wire::settings::{SETTINGS_GRAPH, SKIP_UNUSABLE};
 use beam_wire::shacl::ValidationReport;
+use beam_wire::term::XSD;
 use beam_wire::{Position, SetHash, Term};
 
 impl Statement {
@@ -21,6 +23,17 @@ impl Statement {
         statement.validation = Some((validation, SetHash::of(statement.sparql.as_bytes())));
         statement.options.purpose = Purpose::Validate;
         Ok(statement.union_default_graph(true).infer(false).forbid_federation())
+    }
+
+    /// As [`Statement::validation`], but the constraints and targets that cannot run are skipped, whatever
+    /// [the setting](crate::Settings::skip_unusable_shapes) says. [`ValidationReport::skipped`] lists them.
+    ///
+    /// # Errors
+    /// As [`Statement::validation`].
+    pub fn validation_skipping_unusable(shapes: &[[Term; 3]], graph: Option<&str>) -> Result<Statement, ClientError> {
+        let is_on = Term::Literal { lexical: "true".into(), datatype: format!("{XSD}boolean") };
+        let setting = [Term::Iri(SETTINGS_GRAPH.into()), Term::Iri(SKIP_UNUSABLE.into()), is_on];
+        Statement::validation(&[shapes, &[setting]].concat(), graph)
     }
 
     /// A query whose rows are the axioms that inference ignores: `subject`, `axiom`, `about` and `reason`.

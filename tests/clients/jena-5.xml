@@ -16,5 +16,10 @@
       <artifactId>jena-rdfconnection</artifactId>
       <version>5.6.0</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.jena</groupId>
+      <artifactId>jena-shacl</artifactId>
+      <version>5.6.0</version>
+    </dependency>
   </dependencies>
 </project>

@@ -19,6 +19,7 @@ use crate::inference::{Schema, Schemas};
 use crate::meter::Meter;
 use crate::operators::Cores;
 use crate::rewrite::Optimization;
+use crate::shacl::VocabularyReader;
 use crate::source::Fragments;
 use crate::spill::Scratch;
 use crate::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
@@ -107,6 +108,8 @@ pub struct Context<'a> {
     pub is_confined_fragment: bool,
     /// None without inference.
     pub schema: Option<Arc<Schema>>,
+    /// The facts of the shapes graph. None outside of a validation.
+    pub vocabulary: Option<VocabularyReader>,
     pub reads: Option<Mutex<Reads>>,
     pub kept: Kept,
     pub traversed: Traversed,
@@ -173,6 +176,7 @@ impl<'a> Context<'a> {
             reads_one_graph: false,
             statistics: Statistics::default(),
             schema: None,
+            vocabulary: None,
             kept: Kept::default(),
             measurements: Measurements::default(),
             facts: AtomicU64::new(0),

@@ -101,7 +101,7 @@ pub use remote::Remote;
 pub use rewrite::{Optimization, check_written_graph};
 pub use rights::{Rights, graph_name};
 pub use search::{TEXT_QUERY, literal_text};
-pub use shacl::{Affected, ScopedShapes, ShapesSummary, Write};
+pub use shacl::{Affected, ScopedShapes, ShapesSummary, Usage as ShapesUsage, Write};
 pub use source::{BATCH_MAX, Centres, FactPages, Found, Fragment, Fragments, Source};
 pub use spill::ScratchSpace;
 pub use task::Task;

@@ -3,7 +3,7 @@
 //! Work is counted in *steps* of about a nanosecond, so that the clock is read rarely, and simulations decide alike in every run.
 
 use super::{Limits, QueryError};
-use crate::{Held, Memory};
+use crate::{Held, Memory, Options};
 use beam_functions::{Budget, Stopped};
 use beam_wire::env::Env;
 use std::cell::{Cell, RefCell};
@@ -51,6 +51,11 @@ impl<'a> Meter<'a> {
             needs_thread: Cell::new(false),
             refusal: RefCell::new(None),
         }
+    }
+
+    /// The options of further work within the same limits.
+    pub fn options(&self) -> Options {
+        Options::new(self.env, self.limits.clone())
     }
 
     /// Does some work. If it is too long for a thread that serves the network, it is called again on another.

@@ -242,6 +242,8 @@ pub struct Path {
     pub edges: Vec<Edge>,
     /// Matches all facts. The patterns of all edges have its subject and object.
     pub any: Triple,
+    /// The source of those facts, if they are not only the stated ones.
+    pub any_derived: Option<Box<dyn RowProvider>>,
     /// Where a walk began, and where it is.
     pub origin: Var,
     pub node: Var,
@@ -251,8 +253,8 @@ pub struct Edge {
     pub states: [usize; 2],
     /// None if it stays at its node.
     pub triple: Option<Triple>,
-    /// The source of the triple's facts, if these include inferred ones.
-    pub derived: Option<Box<crate::inference::Derived>>,
+    /// The source of the triple's facts, if these include inferred ones, or those of a shapes graph.
+    pub derived: Option<Box<dyn RowProvider>>,
     /// It leads from the object of a fact to its subject.
     pub inverse: bool,
     /// Predicates that do not count, in ascending order.

@@ -45,6 +45,8 @@ pub struct Estimated {
     graph: Option<TermId>,
     /// See [`Triple::objects`](crate::plan::Triple::objects).
     pub objects: Option<IdRanges>,
+    /// Its further matches in the shapes graph, if it belongs to the query of a shape.
+    pub in_vocabulary: Estimate,
 }
 
 impl Estimated {
@@ -53,7 +55,7 @@ impl Estimated {
             Some(&[only]) if only != TermId::DEFAULT_GRAPH && slots[0].var().is_some() => Some(only),
             _ => None,
         };
-        Estimated { slots, graph, objects: None }
+        Estimated { slots, graph, objects: None, in_vocabulary: Estimate::default() }
     }
 
     /// Whether it has only variables, and reads one named graph.
@@ -143,7 +145,12 @@ impl Statistics {
             }
             None => guess(pattern),
         };
-        let estimates: Vec<Estimate> = patterns.iter().map(estimate).collect();
+        let mut estimates: Vec<Estimate> = patterns.iter().map(estimate).collect();
+        for (estimate, Estimated { in_vocabulary, .. }) in estimates.iter_mut().zip(estimated) {
+            estimate.facts += in_vocabulary.facts;
+            estimate.subjects += in_vocabulary.subjects;
+            estimate.objects += in_vocabulary.objects;
+        }
         let mut statistics = Statistics::new(&triples, &estimates);
         statistics.correlate(cx, &triples, &patterns, &estimates).await?;
         for (counts, graph) in statistics.counts.iter_mut().zip(graphs) {

@@ -21,6 +21,7 @@ const UNION_DEFAULT_GRAPH: &str = "union-default-graph";
 const INFERENCE: &str = "inference";
 const ONTOLOGY_GRAPHS: &str = "ontology-graphs";
 const ALLOW_WARNINGS: &str = "allow-shacl-warnings";
+const SKIP_UNUSABLE: &str = "skip-unusable-shapes";
 const SPATIAL_RELATIONS: &str = "spatial-relations";
 /// The value of [`ONTOLOGY_GRAPHS`] while no graph is named.
 const ALL_GRAPHS: &str = "all";
@@ -40,6 +41,7 @@ Keys:
   inference             none, rdfs, rdfs-plus or owl: the axioms that queries follow; none by default
   ontology-graphs       the graphs whose axioms count, with spaces between them, or all; all by default
   allow-shacl-warnings  true: results of sh:Warning and sh:Info refuse no write; false by default
+  skip-unusable-shapes  true: a constraint that cannot run is skipped with a warning; false by default
   spatial-relations     true: patterns with geo:sfWithin and the like compare geometries; false by default
   isolation             serializable, snapshot or read-committed: the level of open transactions that name none
   quota                 the size from which inserts are refused, such as 20GiB; none by default
@@ -109,6 +111,7 @@ enum Key {
     Inference,
     OntologyGraphs,
     AllowWarnings,
+    SkipUnusable,
     SpatialRelations,
     Isolation,
     Quota,
@@ -172,6 +175,7 @@ fn values(settings: Settings) -> Vec<(Key, Value)> {
         (Key::Inference, json!(settings.ruleset.name())),
         (Key::OntologyGraphs, json!(if graphs.is_empty() { ALL_GRAPHS } else { &graphs })),
         (Key::AllowWarnings, json!(settings.allow_shacl_warnings)),
+        (Key::SkipUnusable, json!(settings.skip_unusable_shapes)),
         (Key::SpatialRelations, json!(settings.spatial_relations)),
     ]
     .into_iter()
@@ -188,6 +192,7 @@ async fn set(client: &Client, key: &Key, value: &str, report: Report) -> Result<
     let version = match key {
         Key::UnionDefaultGraph => client.set_union_default_graph(is_on()?).await?,
         Key::AllowWarnings => client.set_allow_shacl_warnings(is_on()?).await?,
+        Key::SkipUnusable => client.set_skip_unusable_shapes(is_on()?).await?,
         Key::SpatialRelations => client.set_spatial_relations(is_on()?).await?,
         Key::Isolation => {
             let level = Isolation::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
@@ -263,7 +268,7 @@ async fn graphs_in(client: &Client, value: &str) -> Result<Vec<String>> {
 async fn unset(client: &Client, key: &Key, report: Report) -> Result<()> {
     let was_set = match key {
         Key::OntologyGraphs => return set(client, key, ALL_GRAPHS, report).await,
-        Key::UnionDefaultGraph | Key::AllowWarnings | Key::SpatialRelations => {
+        Key::UnionDefaultGraph | Key::AllowWarnings | Key::SkipUnusable | Key::SpatialRelations => {
             return set(client, key, "false", report).await;
         }
         Key::Inference | Key::Quota => return set(client, key, "none", report).await,
@@ -299,15 +304,16 @@ fn key(text: &str) -> Result<Key, String> {
         None if text == INFERENCE => Ok(Key::Inference),
         None if text == ONTOLOGY_GRAPHS => Ok(Key::OntologyGraphs),
         None if text == ALLOW_WARNINGS => Ok(Key::AllowWarnings),
+        None if text == SKIP_UNUSABLE => Ok(Key::SkipUnusable),
         None if text == SPATIAL_RELATIONS => Ok(Key::SpatialRelations),
         None if text == ISOLATION => Ok(Key::Isolation),
         None if text == QUOTA => Ok(Key::Quota),
         None if text == LANGUAGE_TAGS => Ok(Key::LanguageTags),
         None if text == TITLE => Ok(Key::Title),
         None => Err(format!(
-            "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS}, {SPATIAL_RELATIONS}, \
-             {ISOLATION}, {QUOTA}, {LANGUAGE_TAGS}, {TITLE}, {CONTEXT}URL and {PREFIX}NAME, such as {PREFIX}ex. \
-             Settings of nodes are in topology.toml"
+            "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE}, {ONTOLOGY_GRAPHS}, {ALLOW_WARNINGS}, {SKIP_UNUSABLE}, \
+             {SPATIAL_RELATIONS}, {ISOLATION}, {QUOTA}, {LANGUAGE_TAGS}, {TITLE}, {CONTEXT}URL and {PREFIX}NAME, \
+             such as {PREFIX}ex. Settings of nodes are in topology.toml"
         )),
     }
 }
@@ -319,6 +325,7 @@ impl fmt::Display for Key {
             Key::Inference => f.write_str(INFERENCE),
             Key::OntologyGraphs => f.write_str(ONTOLOGY_GRAPHS),
             Key::AllowWarnings => f.write_str(ALLOW_WARNINGS),
+            Key::SkipUnusable => f.write_str(SKIP_UNUSABLE),
             Key::SpatialRelations => f.write_str(SPATIAL_RELATIONS),
             Key::Isolation => f.write_str(ISOLATION),
             Key::Quota => f.write_str(QUOTA),

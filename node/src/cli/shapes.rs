@@ -3,7 +3,7 @@
 use super::plural::count;
 use anyhow::Result;
 use beam_client::{Client, Position, SHAPES_GRAPH, Statement, Term};
-use beam_engine::ShapesSummary;
+use beam_engine::{ShapesSummary, ShapesUsage};
 use beam_wire::own::own_statement;
 use beam_wire::shacl::{SH, shown};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ async fn triples_of(client: &Client, graph: &Term, position: Position) -> Result
     Ok(client.graph(Some(graph), position).await?.all().await?.triples)
 }
 
-/// Says how many shapes are in force, and what has no effect. The same follows for each graph that they link to.
+/// Says how many shapes are in force, what is skipped, and what has no effect. The same follows for each graph that they link to.
 pub async fn describe(client: &Client, shapes: &[[Term; 3]], origin: Origin, position: Position) -> Result<()> {
     let link = Term::Iri(format!("{SH}shapesGraph"));
     let mut links: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -37,18 +37,23 @@ pub async fn describe(client: &Client, shapes: &[[Term; 3]], origin: Origin, pos
         }
     }
 
+    let usage = if origin == Origin::Database { ShapesUsage::Stored } else { ShapesUsage::OneValidation };
     let scope = links.remove(&Term::Iri(SHAPES_GRAPH.into())).map(|graphs| format!(" for {}", some_of(&graphs)));
     if scope.is_some() || shapes.iter().any(|triple| triple[1] != link) {
-        print(ShapesSummary::of(shapes, client.env())?, &scope.unwrap_or_default(), origin);
+        print(ShapesSummary::of(shapes, usage, client.env())?, &scope.unwrap_or_default(), origin);
     }
     for (graph, data) in links {
-        let summary = ShapesSummary::of(&triples_of(client, graph, position).await?, client.env())?;
+        let summary = ShapesSummary::of(&triples_of(client, graph, position).await?, usage, client.env())?;
         print(summary, &format!(" from {} for {}", shown(graph), some_of(&data)), origin);
     }
     Ok(())
 }
 
-fn print(ShapesSummary { in_force, with_targets, warnings, slow }: ShapesSummary, scope: &str, origin: Origin) {
+fn print(summary: ShapesSummary, scope: &str, origin: Origin) {
+    let ShapesSummary { in_force, with_targets, warnings, skipped, slow } = summary;
+    for reason in skipped {
+        eprintln!("warning: a constraint or target is skipped, because {reason}");
+    }
     for warning in warnings {
         eprintln!("warning: {warning}");
     }

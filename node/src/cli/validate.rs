@@ -23,6 +23,9 @@ pub struct Args {
     /// Check only this graph: an IRI, a prefixed name or `default`. By default, all graphs together
     #[arg(long, value_name = "GRAPH")]
     graph: Option<String>,
+    /// Skip the constraints and targets that cannot run, with a warning, whatever the setting of this name says
+    #[arg(long)]
+    skip_unusable_shapes: bool,
     /// The version to check, as in `beam query`
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     at: String,
@@ -68,7 +71,11 @@ pub fn run(args: Args) -> Result<()> {
             shapes = shapes::stored(client, position).await?;
             ensure!(!shapes.is_empty(), "the database has no shapes: name a file with --shapes");
         }
-        let report = client.validate(&Statement::validation(&shapes, graph)?, position).await?;
+        let validation = match args.skip_unusable_shapes {
+            true => Statement::validation_skipping_unusable(&shapes, graph)?,
+            false => Statement::validation(&shapes, graph)?,
+        };
+        let report = client.validate(&validation, position).await?;
         shapes::describe(client, &shapes, origin, position).await?;
         let mut prefixes = sparql::known_prefixes(client, Position::Recent).await?;
         declared.iter().for_each(|(name, namespace)| prefixes.declare(name, namespace));

@@ -100,7 +100,10 @@ fn settings_are_shown_and_changed() {
     succeeds(&config("set prefix.ex <urn:example:>"));
     succeeds(&config("unset union-default-graph"));
     let defaults = "union-default-graph = false\ninference = none\nontology-graphs = all\nallow-shacl-warnings = false";
-    assert_eq!(succeeds(&config("list")), format!("{defaults}\nspatial-relations = false\nprefix.ex = urn:example:\n"));
+    assert_eq!(
+        succeeds(&config("list")),
+        format!("{defaults}\nskip-unusable-shapes = false\nspatial-relations = false\nprefix.ex = urn:example:\n")
+    );
 
     fails(&config("set union true"), 2, &["union-default-graph, inference", "prefix.NAME"]);
     fails(&config("set union-default-graph maybe"), 1, &["true or false"]);
@@ -111,6 +114,7 @@ fn settings_are_shown_and_changed() {
         "inference": "none",
         "ontology-graphs": "all",
         "allow-shacl-warnings": false,
+        "skip-unusable-shapes": false,
         "spatial-relations": false,
         "prefix.ex": "urn:example:",
     });

@@ -53,6 +53,21 @@ fn a_load_says_which_shapes_and_terms_have_an_effect() {
 }
 
 #[test]
+fn what_cannot_run_is_skipped_with_a_warning() {
+    let cluster = Cluster::start();
+    let shapes = ":S sh:targetClass :C ; sh:property [ sh:path :p ; sh:minCount 1 ; sh:pattern '(?<=a)b' ]";
+    cluster.file("shapes.ttl", &format!("{PREFIXES} {shapes} ."));
+    let load = || cluster.beam(&["load", "--graph", SHAPES_GRAPH, "shapes.ttl"]);
+    let warning = ["is skipped, because the shape with the path <urn:x:p> cannot be used"];
+
+    fails(&load(), 1, &["beam config set skip-unusable-shapes true"]);
+    fails(&cluster.beam(&["validate", "--shapes", "shapes.ttl", "--skip-unusable-shapes"]), 0, &warning);
+    succeeds(&cluster.beam(&["config", "set", "skip-unusable-shapes", "true"]));
+    fails(&load(), 0, &warning);
+    fails(&cluster.beam(&["validate"]), 0, &warning);
+}
+
+#[test]
 fn a_load_that_is_refused_for_a_special_graph_counts_all_that_it_has_committed() {
     let cluster = Cluster::start();
     let plain =

@@ -42,6 +42,16 @@ fn a_report_has_no_value_of_a_hidden_graph() {
 }
 
 #[test]
+fn a_report_says_what_was_skipped() {
+    let home = Home::small();
+    let beam = home.dev();
+    let shapes = format!("{SHAPES} <urn:S> sh:pattern '(?<=a)b' .");
+    beam.post("/shacl", "text/turtle", shapes.clone()).refused(400, "cannot be used");
+    let report = beam.post("/shacl?skip-unusable-shapes=true", "text/turtle", shapes).expect(200).text();
+    assert!(report.contains("<urn:beam:skipped>") && report.contains("cannot be used"), "{report}");
+}
+
+#[test]
 fn a_load_under_shapes_is_one_transaction() {
     let home = Home::small();
     let beam = home.dev();

@@ -298,6 +298,18 @@ fn callers_share_a_schema_only_if_they_see_the_same_axioms() {
 }
 
 #[test]
+fn a_link_between_classes_counts_from_its_write_on() {
+    for partitions in [1, 2] {
+        let cluster = inferring(partitions, ":ann a :Person ; owl:sameAs :anna");
+        assert_eq!(rows(&cluster, "?x a :E21").len(), 0);
+        cluster.write("INSERT DATA { :Person owl:sameAs :E21 }").unwrap();
+        assert_eq!((rows(&cluster, "?x a :E21").len(), ignored(&cluster).len()), (1, 2));
+        cluster.write("INSERT DATA { :E21 a owl:Class }").unwrap();
+        assert_eq!((rows(&cluster, ":Person owl:equivalentClass :E21").len(), ignored(&cluster).len()), (1, 1));
+    }
+}
+
+#[test]
 fn paths_agree_with_triple_patterns() {
     let facts = ":A owl:equivalentClass :B . :B owl:equivalentClass :C . :p owl:inverseOf :q . :a :p 1, :b .
         :opposite rdfs:subPropertyOf owl:inverseOf";

@@ -4,7 +4,7 @@ import sys
 from itertools import product
 
 from owlrl import DeductiveClosure, OWLRL_Semantics  # type: ignore[import-not-found]
-from rdflib import OWL, BNode, Graph  # type: ignore[import-not-found]
+from rdflib import OWL, RDF, BNode, Graph  # type: ignore[import-not-found]
 
 
 def closure(turtle: str) -> str:
@@ -20,8 +20,22 @@ def closure(turtle: str) -> str:
         graph.add((between, OWL.someValuesFrom, filler))
 
     DeductiveClosure(OWLRL_Semantics).expand(graph)
+    while add_self_restrictions(graph):
+        DeductiveClosure(OWLRL_Semantics).expand(graph)
     named = [(s, p, o) for s, p, o in graph if str(s).startswith("x:") and str(o).startswith("x:") and p != OWL.sameAs]
     return "\n".join(f"<{s}> <{p}> <{o}> ." for s, p, o in named)
+
+
+def add_self_restrictions(graph: Graph) -> bool:
+    """Applies owl:hasSelf, which OWL 2 RL lacks. Returns whether that has added a triple."""
+    size = len(graph)
+    for restriction in list(graph.subjects(OWL.hasSelf)):
+        for name in list(graph.objects(restriction, OWL.onProperty)):
+            linked = {s for s, o in graph.subject_objects(name) if s == o}
+            for node in linked | set(graph.subjects(RDF.type, restriction)):
+                graph.add((node, name, node))
+                graph.add((node, RDF.type, restriction))
+    return len(graph) > size
 
 
 print("\n\n".join(map(closure, sys.argv[1:])))

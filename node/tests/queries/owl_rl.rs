@@ -14,7 +14,7 @@ use std::process::Command;
 const ONTOLOGIES: usize = 30;
 /// The individuals, the classes and the properties of each.
 const NAMES: u8 = 5;
-const AXIOMS: [&str; 19] = [
+const AXIOMS: [&str; 23] = [
     ":C% rdfs:subClassOf :C%",
     ":C% owl:equivalentClass :C%",
     ":p% rdfs:subPropertyOf :p%",
@@ -34,6 +34,10 @@ const AXIOMS: [&str; 19] = [
     ":p0 owl:propertyChainAxiom (:p0 :p%)",
     ":p% owl:propertyChainAxiom (:p% :p% :p%)",
     ":p% a [ rdfs:subClassOf owl:TransitiveProperty ]",
+    ":C% owl:sameAs :C%",
+    ":p% owl:sameAs :p%",
+    ":C% rdfs:subClassOf [ owl:onProperty :p% ; owl:hasSelf true ]",
+    ":C% owl:equivalentClass [ owl:onProperty :p% ; owl:hasSelf true ]",
 ];
 const PATTERNS: [&str; 25] = [
     "?x a :C%",

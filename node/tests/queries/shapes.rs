@@ -260,6 +260,42 @@ fn classes_and_named_values_of_the_shapes_graph_count() {
     assert_eq!(writes.map(|facts| passes(&cluster, facts)), [false, false, false, true]);
 }
 
+/// A view validates with one partition, and an api node with two. Neither has the terms of the vocabulary.
+#[test]
+fn the_queries_of_a_request_see_its_vocabulary() {
+    let select = "SELECT $this ?value { $this a/rdfs:subClassOf* ?class . ?class <x:note> ?value }";
+    let target = "SELECT DISTINCT ?this { ?this a ?class . ?class rdfs:subClassOf <x:Car> }";
+    let note = "a text that is too long to lie in its id";
+    let text = format!(
+        "{PREFIXES} :Van rdfs:subClassOf :Car . :Car :note '{note}' . :sample a :Van .
+        :S sh:target [ sh:select '{target}' ] ; sh:sparql [ sh:select '{select}' ] ."
+    );
+    let parsed = RdfParser::from_format(RdfFormat::Turtle).for_slice(&text);
+    let shapes = Vec::from_iter(parsed.map(|quad| from_quad(quad.unwrap()).unwrap().fact));
+    for partitions in [1, 2] {
+        let cluster = Cluster::start(partitions);
+        let nodes = String::from_iter((0..50).map(|n| format!(":van{n} a :Van . :boat{n} a :Boat . ")));
+        cluster.write(&format!("INSERT DATA {{ {nodes} }}")).unwrap();
+        let values = Vec::from_iter(validate(&cluster, &shapes).unwrap().results().into_iter().map(|own| own.value));
+        assert_eq!(values, vec![Some(Term::string(note)); 50]);
+    }
+}
+
+#[test]
+fn a_setting_skips_what_cannot_run() {
+    let cluster = Cluster::start(2);
+    let skip = |is_on| cluster.runtime.block_on(cluster.client.set_skip_unusable_shapes(is_on));
+    let shapes = ":S sh:targetClass :Car ; sh:property [ sh:path :id ; sh:minCount 1 ; sh:pattern '(?<=a)b' ]";
+    let load = || cluster.write(&format!("INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {shapes} }} }}"));
+    assert!(load().unwrap_err().to_string().contains("skip-unusable-shapes"));
+
+    skip(true).unwrap();
+    load().unwrap();
+    assert_eq!([":car a :Car", ":car a :Car ; :id 'x'"].map(|facts| passes(&cluster, facts)), [false, true]);
+    assert_eq!(validate(&cluster, &stored(&cluster)).unwrap().skipped().len(), 1);
+    assert_eq!(skip(false).unwrap_err().code(), Some(Code::Invalid));
+}
+
 #[test]
 fn datatypes_with_a_grammar_are_checked() {
     let cases = [

@@ -56,9 +56,10 @@ const CONSTRAINTS: [&str; 25] = [
     "sh:not [ sh:not [ sh:property [ sh:path :p% ; sh:minCount 1 ; sh:class :C% ] ] ]",
     "sh:node [ sh:sparql [ sh:select 'SELECT $this { $this a ?class . <x:n%> <x:p%> ?any }' ] ]",
 ];
-/// Recursive shapes without targets.
+/// Recursive shapes without targets, and a vocabulary.
 const NESTED: &str = ":R sh:not [ sh:class :C% ] ; sh:property [ sh:path :p% ; sh:node :R ] .
-    :P sh:path :p% ; sh:maxCount 1 ; sh:property :P";
+    :P sh:path :p% ; sh:maxCount 1 ; sh:property :P .
+    :C% rdfs:subClassOf :C% . :n% :p% :n% ; a :C%";
 const FACTS: [&str; 6] = [
     ":n% :p% :n% .",
     ":n% :p% :n% .",

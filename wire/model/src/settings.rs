@@ -29,6 +29,14 @@ pub const ONTOLOGY_GRAPH: &str = "urn:beam:ontology-graph";
 /// The predicate of the setting that lets writes pass whose SHACL results are only warnings or information.
 pub const ALLOW_WARNINGS: &str = "urn:beam:allow-shacl-warnings";
 
+/// The predicate of the setting that skips the constraints and targets of SHACL that cannot run, instead of refusing all shapes.
+/// The same fact counts among the shapes themselves.
+pub const SKIP_UNUSABLE: &str = "urn:beam:skip-unusable-shapes";
+
+/// The predicates of the settings whose change counts as one of the shapes.
+#[doc(hidden)]
+pub const OF_VALIDATION: [&str; 2] = [ALLOW_WARNINGS, SKIP_UNUSABLE];
+
 /// The predicate of the setting that makes patterns with GeoSPARQL's relations, such as `geo:sfWithin`, compare geometries.
 pub const SPATIAL_RELATIONS: &str = "urn:beam:spatial-relations";
 
@@ -118,6 +126,11 @@ pub static RESERVED: LazyLock<Reserved> = LazyLock::new(|| {
 pub static WARNINGS_PASS: LazyLock<Fact> =
     LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(ALLOW_WARNINGS.into())), ..RESERVED.union_is_on });
 
+/// The fact that is present while [`SKIP_UNUSABLE`] is on.
+#[doc(hidden)]
+pub static UNUSABLE_SKIPPED: LazyLock<Fact> =
+    LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(SKIP_UNUSABLE.into())), ..RESERVED.union_is_on });
+
 /// The fact that is present while [`SPATIAL_RELATIONS`] is on.
 static RELATIONS_ARE_SPATIAL: LazyLock<Fact> =
     LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(SPATIAL_RELATIONS.into())), ..RESERVED.union_is_on });
@@ -125,7 +138,8 @@ static RELATIONS_ARE_SPATIAL: LazyLock<Fact> =
 /// Whether writing a fact counts as a change of the shapes in any database.
 #[doc(hidden)]
 pub fn governs_validation(fact: &Fact) -> bool {
-    fact.graph == RESERVED.shapes || (fact.graph == RESERVED.settings && fact.predicate == WARNINGS_PASS.predicate)
+    let is_of_validation = || [WARNINGS_PASS.predicate, UNUSABLE_SKIPPED.predicate].contains(&fact.predicate);
+    fact.graph == RESERVED.shapes || (fact.graph == RESERVED.settings && is_of_validation())
 }
 
 impl Reserved {

@@ -8,6 +8,8 @@ use std::fmt;
 
 /// The namespace of SHACL.
 pub const SH: &str = "http://www.w3.org/ns/shacl#";
+/// The predicate by which a report says why a constraint or a target was skipped.
+pub const SKIPPED: &str = "urn:beam:skipped";
 /// A validation ends with so many results.
 pub const RESULTS_MAX: usize = 100_000;
 
@@ -77,6 +79,12 @@ impl ValidationReport {
     /// Whether the data has no result of any severity.
     pub fn conforms(&self) -> bool {
         self.triples.iter().any(|[_, predicate, object]| local_name(predicate) == "conforms" && text(object) == "true")
+    }
+
+    /// A sentence for each constraint or target that `skip-unusable-shapes` has left out.
+    pub fn skipped(&self) -> Vec<String> {
+        let skipped = self.triples.iter().filter(|[_, predicate, _]| text(predicate) == SKIPPED);
+        skipped.map(|[.., reason]| text(reason).to_owned()).collect()
     }
 
     /// Its results.

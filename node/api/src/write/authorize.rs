@@ -9,7 +9,8 @@ use beam_wire::message::condition::Receipt;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::quic::{Lane, NodeAddress};
 use beam_wire::settings::{
-    ALLOW_WARNINGS, DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH, WARNINGS_PASS,
+    ALLOW_WARNINGS, DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, SKIP_UNUSABLE, UNION_GRAPH,
+    UNUSABLE_SKIPPED, WARNINGS_PASS,
 };
 use beam_wire::{CallError, Code, Fact, Role, Term, TermId};
 use futures::future::join_all;
@@ -119,14 +120,18 @@ fn position(terms: &[Term], known: &[TermId], name: &str, id: TermId) -> Option<
     with_text.or_else(|| Some(terms.len() + known.iter().position(|own| *own == id)?)).map(|i| i as u32)
 }
 
-/// Whether some facts are in the graph of the shapes, or say whether warnings pass.
+/// Whether some facts are in the graph of the shapes, or are settings that govern validation.
 pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]; 2]) -> bool {
     let graph = position(terms, known, SHAPES_GRAPH, RESERVED.shapes);
-    let setting = position(terms, known, ALLOW_WARNINGS, WARNINGS_PASS.predicate)
-        .and_then(|predicate| Some((predicate, Some(position(terms, known, SETTINGS_GRAPH, RESERVED.settings)?))));
+    let setting = |(name, predicate)| {
+        let predicate = position(terms, known, name, predicate)?;
+        Some((predicate, Some(position(terms, known, SETTINGS_GRAPH, RESERVED.settings)?)))
+    };
+    let settings =
+        [(ALLOW_WARNINGS, WARNINGS_PASS.predicate), (SKIP_UNUSABLE, UNUSABLE_SKIPPED.predicate)].map(setting);
     let facts = || facts.into_iter().flatten();
     (graph.is_some() && facts().any(|fact| fact.graph == graph))
-        || setting.is_some_and(|setting| facts().any(|fact| (fact.predicate, fact.graph) == setting))
+        || settings.into_iter().flatten().any(|setting| facts().any(|fact| (fact.predicate, fact.graph) == setting))
 }
 
 impl Writes {

@@ -7,6 +7,7 @@ use crate::Result;
 use crate::bits::Bits;
 use crate::inference::{AnyOf, Derived, Goal, Schema, Tier, Unfolded, Unfolder};
 use crate::plan::{Action, Triple};
+use crate::provider::RowProvider;
 use beam_sparql::algebra::{Expression, Name, TermPattern, TriplePattern};
 use beam_wire::settings::RESERVED;
 use oxrdf::Variable;
@@ -57,9 +58,9 @@ impl<'a> Compiler<'a> {
         Ok(())
     }
 
-    /// Whether inference and spatial relations add nothing to some patterns, so that a view can match them without the settings.
+    /// Whether inference, spatial relations and a shapes graph add nothing to some patterns, so that a view can match them alone.
     pub(super) fn are_stated(&self, triples: &[&TriplePattern]) -> Result<bool> {
-        if triples.iter().any(|triple| self.compares(triple)) {
+        if self.sees_vocabulary() || triples.iter().any(|triple| self.compares(triple)) {
             return Ok(false);
         }
         let Some(schema) = &self.cx.schema else { return Ok(true) };
@@ -78,7 +79,7 @@ impl<'a> Compiler<'a> {
         self.add_triple(block, pattern, |this, stated| Ok(Action::Provider(this.derived(stated, Tier::Answer)?)))
     }
 
-    pub(super) fn derived(&mut self, stated: Triple, tier: Tier) -> Result<Box<Derived>> {
+    pub(super) fn derived(&mut self, stated: Triple, tier: Tier) -> Result<Box<dyn RowProvider>> {
         let schema = self.cx.schema.as_ref().expect("only a schema derives facts");
         if stated.slots[1].var().is_some() {
             for predicate in schema.built_in_predicates() {

@@ -23,6 +23,7 @@ pub mod prepared;
 mod providers;
 mod relations;
 mod spatial;
+mod vocabulary;
 
 use super::Result;
 use super::batch::{UNDECIDED, Var, rows_for};
@@ -36,6 +37,7 @@ use super::statistics::{Estimated, Statistics};
 use crate::meter::Meter;
 use crate::rewrite::Optimization;
 use crate::search::filters::Probe;
+use crate::shacl::Sight;
 use crate::spatial::Vicinity;
 use beam_sparql::algebra::{Element, Form, Name, Pattern, Quads, Query};
 use beam_wire::TermId;
@@ -143,6 +145,7 @@ struct Compiler<'a> {
     graph: Option<Slot>,
     /// The variable of that GRAPH, if its pattern is run for each graph by itself. The variable then counts as a constant.
     each_graph: Bits,
+    sight: Sight,
     /// The variables of the rows for which the current EXISTS is evaluated.
     outer: Outer,
     /// The variables of the left side of an OPTIONAL, while its filters are compiled.
@@ -183,6 +186,7 @@ impl<'a> Compiler<'a> {
             scope: HashMap::default(),
             graph: None,
             each_graph: Bits::default(),
+            sight: Sight::Data,
             outer: Outer::default(),
             beside: Outer::default(),
             preamble: None,

@@ -39,9 +39,11 @@ impl Compiler<'_> {
             witnesses: Bits::default(),
             edges: Vec::new(),
             any: self.any_triple()?,
+            any_derived: None,
             origin: self.fresh(),
             node: self.fresh(),
         };
+        path.any_derived = self.with_vocabulary(&path.any)?;
         self.edges(&mut path, expression, [0, 1], Reading { inverse: false, inferred }, &mut 2)?;
         let vars = vars_of(&path.ends);
         if path.may_be_empty && path.ends.iter().all(|end| end.var().is_some()) {
@@ -139,7 +141,10 @@ impl Compiler<'_> {
     }
 
     fn edge(&mut self, triple: Triple, states: [usize; 2], Reading { inverse, inferred }: Reading) -> Result<Edge> {
-        let derived = inferred.map(|tier| self.derived(triple.clone(), tier)).transpose()?;
+        let derived = match inferred {
+            Some(tier) => Some(self.derived(triple.clone(), tier)?),
+            None => self.with_vocabulary(&triple)?,
+        };
         Ok(Edge { states, triple: Some(triple), derived, inverse, except: Vec::new() })
     }
 }

@@ -116,7 +116,9 @@ impl Compiler<'_> {
     }
 
     pub(super) fn add_stated(&mut self, block: &mut Block, pattern: &TriplePattern) -> Result<()> {
-        self.add_triple(block, pattern, |_, triple| Ok(Action::Triple(triple)))
+        self.add_triple(block, pattern, |this, triple| {
+            Ok(this.with_vocabulary(&triple)?.map_or(Action::Triple(triple), Action::Provider))
+        })
     }
 
     /// Adds the step that `action` makes of a triple pattern.

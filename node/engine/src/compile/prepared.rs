@@ -4,21 +4,28 @@ use super::Compiler;
 use super::exists::Outer;
 use crate::batch::{UNDECIDED, Var};
 use crate::bits::Bits;
-use crate::context::Cx;
+use crate::context::{Context, Cx};
+use crate::dataset::Dataset;
 use crate::meter::Meter;
 use crate::plan::Join;
+use crate::shacl::Sight;
 use crate::statistics::{Estimated, Statistics};
 use crate::task::empty_query;
-use crate::{Held, Result};
+use crate::{Found, Held, QueryError, Remote, Result, Source};
 use beam_sparql::algebra::Pattern;
+use beam_wire::{CallError, Term, TermId, fact};
 use foldhash::HashMap;
+use futures::future::BoxFuture;
 use oxrdf::Variable;
+use std::collections::BTreeMap;
+use std::result;
 
 /// A pattern, and the variables that count as constants in it, as those around an EXISTS do.
 #[derive(Debug)]
 pub struct Parameterized {
     pub pattern: Pattern,
     pub given: Vec<Variable>,
+    pub sight: Sight,
 }
 
 /// The patterns of one context so far. A name has the same variable in all of them.
@@ -66,6 +73,32 @@ impl Prepared {
     }
 }
 
+/// The mistakes that [`Prepared::add`] would find with any data, by the positions of their patterns.
+pub fn mistakes(patterns: &[&Parameterized], meter: &Meter<'_>) -> Result<BTreeMap<usize, QueryError>> {
+    let options = meter.options();
+    let data = Remote { source: &NoFacts, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
+    let dataset = Dataset::of(&empty_query(None), &options.limits);
+    let cx = Box::new(Context::new(&data, options, dataset));
+
+    let reserved = meter.reserved();
+    let (joins, _) = Prepared::new().numbering.compile(&cx, patterns, meter)?;
+    meter.set_reserved(reserved);
+    Ok(joins.into_iter().enumerate().filter_map(|(position, join)| Some((position, join.err()?))).collect())
+}
+
+/// An empty database.
+struct NoFacts;
+
+impl Source for NoFacts {
+    fn lookup(&self, _: Vec<fact::Pattern>, _: usize) -> BoxFuture<'_, result::Result<Found, CallError>> {
+        Box::pin(async { Ok(Found { facts: Vec::new(), complete: true }) })
+    }
+
+    fn terms(&self, _: Vec<TermId>) -> BoxFuture<'_, result::Result<Vec<(TermId, Term)>, CallError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+}
+
 impl Numbering {
     fn compile(
         self,
@@ -78,7 +111,8 @@ impl Numbering {
         let mut compiler = Compiler { names, scope, triples, operators, ..Compiler::new(cx, query, meter) };
 
         let mut joins = Vec::new();
-        for Parameterized { pattern, given } in patterns {
+        for Parameterized { pattern, given, sight } in patterns {
+            compiler.sight = *sight;
             let certain = Bits::from_iter(given.iter().map(|variable| compiler.var(variable)));
             match compiler.within(Outer { maybe: certain.clone(), certain }, |this| this.pattern(pattern)) {
                 Ok(block) => joins.push(Ok(compiler.join(block))),

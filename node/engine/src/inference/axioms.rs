@@ -61,11 +61,24 @@ impl<'a> Axioms<'a> {
     /// Reads the keys that it has not read yet, until it has `enough` facts.
     async fn read(&mut self, mut keys: Vec<Key>, enough: usize) -> Result<()> {
         keys.retain(|key| self.provenance.keys.insert(*key));
-        for fact in look_up(self.cx, &keys, self.graphs, enough).await? {
+        let facts = self.look_up(&keys, enough).await?;
+        self.keep(&facts).await
+    }
+
+    /// The facts of some keys, without keeping them. The [`Provenance`] must have keys that cover these.
+    pub async fn look_up(&mut self, keys: &[Key], enough: usize) -> Result<Vec<Fact>> {
+        let facts = look_up(self.cx, keys, self.graphs, enough).await?;
+        for fact in &facts {
+            self.provenance.witnesses.entry(fact.graph).or_insert(*fact);
+        }
+        Ok(facts)
+    }
+
+    pub async fn keep(&mut self, facts: &[Fact]) -> Result<()> {
+        for fact in facts {
             self.bytes += AXIOM_BYTES;
             self.held.resize(self.bytes)?;
             self.facts.entry(fact.predicate).or_default().entry(fact.subject).or_default().insert(fact.object);
-            self.provenance.witnesses.entry(fact.graph).or_insert(fact);
             self.cx.work(0).await;
         }
         Ok(())

@@ -27,7 +27,7 @@ const LISTED_MAX: usize = 100;
 const UNSUPPORTED: [(&str, &str); 3] = [
     (
         "equality is not inferred",
-        "sameAs hasKey FunctionalProperty InverseFunctionalProperty maxCardinality maxQualifiedCardinality",
+        "hasKey FunctionalProperty InverseFunctionalProperty maxCardinality maxQualifiedCardinality",
     ),
     (
         "contradictions are not looked for: use SHACL",
@@ -36,7 +36,7 @@ const UNSUPPORTED: [(&str, &str); 3] = [
     ),
     (
         "it is not supported",
-        "allValuesFrom oneOf hasSelf disjointUnionOf ReflexiveProperty cardinality qualifiedCardinality minCardinality \
+        "allValuesFrom oneOf disjointUnionOf ReflexiveProperty cardinality qualifiedCardinality minCardinality \
          minQualifiedCardinality withRestrictions imports",
     ),
 ];
@@ -51,6 +51,7 @@ pub fn check(graphs: Option<algebra::Dataset>, data: &dyn Data, options: Options
         let cx = &Context::new(data, options, dataset);
         let schema = schema_of(cx).await?;
         let mut findings = unsupported(cx).await?;
+        findings.extend(equalities(cx, &schema).await?);
         findings.extend(schema.ignored.iter().map(|ignored| (ignored.subject, ignored.predicate, ignored.reason)));
 
         findings.extend(indirect(&schema));
@@ -105,9 +106,24 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
     Ok(findings)
 }
 
+/// The facts of `owl:sameAs`, except for those between known classes or properties.
+async fn equalities(cx: Cx<'_>, schema: &Schema) -> Result<Vec<Finding>> {
+    let reason = match cx.options.limits.inference {
+        Some(Ruleset::Owl) => "it counts only between classes or properties, and no axiom shows these terms to be such",
+        _ => "it needs `beam config set inference owl`, and then counts only between classes or properties",
+    };
+    let graphs = OntologyGraphs::read(cx).await?.graphs;
+    let mut axioms = Axioms::new(cx, &graphs);
+    axioms.read_predicates(&[IDS.same_as], schema.same.len() + LISTED_MAX).await?;
+
+    let others = axioms.pairs(IDS.same_as).filter(|pair| !schema.same.contains(pair));
+    let subjects = BTreeSet::from_iter(others.map(|[subject, _]| subject));
+    Ok(subjects.into_iter().take(LISTED_MAX).map(|subject| (subject, IDS.same_as, reason)).collect())
+}
+
 /// The properties whose facts would only imply axioms of OWL.
 fn indirect(schema: &Schema) -> Vec<Finding> {
-    let predicates = IDS.of_owl().into_iter().chain([IDS.on_property]);
+    let predicates = IDS.of_owl().into_iter().chain([IDS.on_property, IDS.same_as]);
     let predicates = predicates.filter(|word| ![IDS.equivalent_class, IDS.equivalent_property].contains(word));
     let mut findings = Vec::new();
     for word in predicates.map(Concept::role).chain([IDS.symmetric, IDS.transitive].map(Concept::class)) {

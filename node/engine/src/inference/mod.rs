@@ -9,7 +9,7 @@
 //! - Any other pattern is [`derived`]. The [`reasoner`] starts at the facts of the nodes in question, and applies the
 //!   schema's [`rules`] up to a fixed point. Its work follows the facts that it reaches.
 //!
-//! [`mod@check`] lists the axioms that have no effect.
+//! [`same_as`] makes classes and properties equivalent, and [`mod@check`] lists the axioms that have no effect.
 
 mod any_of;
 mod axioms;
@@ -22,6 +22,7 @@ mod read;
 mod reasoner;
 mod restrictions;
 mod rules;
+mod same_as;
 mod schema;
 mod unfold;
 mod vocabulary;

@@ -12,7 +12,8 @@ use crate::{Held, Result};
 use beam_wire::TermId;
 use beam_wire::settings::Ruleset;
 use beam_wire::term::XSD;
-use oxrdf::{NamedNode, Term};
+use oxrdf::vocab::xsd;
+use oxrdf::{Literal, NamedNode, Term};
 use std::collections::BTreeSet;
 
 pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
@@ -28,6 +29,9 @@ pub async fn schema(cx: Cx<'_>, graphs: &Graphs) -> Result<Schema> {
     axioms.read_lists().await?;
 
     let mut schema = built_in(level);
+    if level == Ruleset::Owl {
+        Box::pin(axioms.add_same_as(&mut schema)).await?;
+    }
     axioms.add_inverses(&mut schema);
     axioms.add_edges(&mut schema, cx).await?;
     axioms.add_rules(&mut schema);
@@ -133,6 +137,10 @@ impl Axioms<'_> {
                 reserve(schema, held)?;
                 all.values.entry([property, value]).or_default().push(subject);
             }
+            for value in self.objects(subject, IDS.has_self) {
+                reserve(schema, held)?;
+                add_self_restriction(schema, subject, property, value);
+            }
             for class in self.objects(subject, IDS.some_values) {
                 reserve(schema, held)?;
                 let is_datatype =
@@ -146,6 +154,17 @@ impl Axioms<'_> {
             }
         }
         Ok(all)
+    }
+}
+
+/// The members of an `owl:hasSelf` are exactly the nodes that its property links to themselves.
+fn add_self_restriction(schema: &mut Schema, subject: TermId, property: TermId, value: TermId) {
+    let is_true = |literal: &Literal| literal.datatype() == xsd::BOOLEAN && matches!(literal.value(), "true" | "1");
+    if matches!(&schema.terms[&value], Term::Literal(literal) if is_true(literal)) {
+        schema.class_rules.entry(subject).or_default().push(ClassRule::HasSelf(property));
+        schema.add_property_rule(property, PropertyRule::SelfOf(subject));
+    } else {
+        schema.ignored.push(Ignored { subject, predicate: IDS.has_self, reason: "write true, without quotes" });
     }
 }
 

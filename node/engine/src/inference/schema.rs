@@ -10,7 +10,7 @@ use super::vocabulary::{IDS, id_of};
 use beam_wire::TermId;
 use foldhash::{HashMap, HashSet};
 use oxrdf::Term;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
@@ -51,6 +51,8 @@ pub enum ClassRule {
         property: TermId,
         value: TermId,
     },
+    /// This property links the node to itself.
+    HasSelf(TermId),
 }
 
 /// What gives a property further facts.
@@ -64,6 +66,8 @@ pub enum PropertyRule {
         class: TermId,
         value: TermId,
     },
+    /// It links each member of this class to itself.
+    SelfOf(TermId),
     /// It is `rdf:type`.
     Types,
     /// It links to itself each node of its facts, and each instance of these classes.
@@ -106,6 +110,8 @@ pub struct Schema {
     /// All that its axioms name, and the vocabulary.
     pub terms: HashMap<TermId, Term>,
     pub ignored: Vec<Ignored>,
+    /// The subjects and objects of `owl:sameAs` that the ontology shows to be classes or properties.
+    pub same: BTreeSet<[TermId; 2]>,
     /// All of the above, for the reasoner.
     pub rules: Rules,
     pub provenance: Provenance,

@@ -150,6 +150,7 @@ impl<'a> Unfolder<'a> {
                 let member = |part: &TermId| Ok(Goal::Any(vec![node.clone()], self.members(node, *part, skipped)?));
                 Ok(vec![Goal::All(parts.iter().map(member).collect::<Unfolding<_>>()?)])
             }
+            ClassRule::HasSelf(_) => Err(Stop::NeedsReasoner),
             ClassRule::SomeValues { .. } | ClassRule::Intersection(_) => Ok(Vec::new()),
         }
     }

@@ -44,20 +44,23 @@ vocabulary! {
     chain: OWL "propertyChainAxiom",
     on_property: OWL "onProperty",
     has_value: OWL "hasValue",
+    has_self: OWL "hasSelf",
+    same_as: OWL "sameAs",
     some_values: OWL "someValuesFrom",
     intersection: OWL "intersectionOf",
     union: OWL "unionOf",
 }
 
 impl Vocabulary {
-    /// The predicates of the axioms that only the level `owl` follows.
-    pub fn of_owl(&self) -> [TermId; 8] {
+    /// The predicates of the axioms that only the level `owl` follows, besides `owl:sameAs`.
+    pub fn of_owl(&self) -> [TermId; 9] {
         [
             self.equivalent_class,
             self.equivalent_property,
             self.inverse,
             self.chain,
             self.has_value,
+            self.has_self,
             self.some_values,
             self.intersection,
             self.union,

@@ -14,7 +14,7 @@ use crate::context::Cx;
 use crate::cost::Cost;
 use crate::fragment::Printer;
 use crate::memory::Held;
-use crate::plan::{Edge, Path, Slot};
+use crate::plan::{Edge, Path, Slot, Triple};
 use crate::provider::{self, RowProvider};
 use crate::table::{KeySet, Table};
 use crate::tuning::{PAIRS, WALKS_GROWTH};
@@ -102,8 +102,13 @@ impl Path {
         });
         let sides = self.sides(false).into_iter().filter(|_| self.may_be_empty);
         let of_all =
-            sides.map(move |node| nodes_of(self.any.join(cx, all_keys.clone(), self.carried().with(node)), node));
+            sides.map(move |node| nodes_of(self.join_any(cx, all_keys.clone(), self.carried().with(node)), node));
         stream::iter(of_all.chain(of_edges)).flatten().boxed()
+    }
+
+    /// Joins some rows with all facts.
+    fn join_any<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+        join_facts(cx, &self.any, self.any_derived.as_deref(), batch, needed)
     }
 
     /// The variables of a fact that an edge leads from and to.
@@ -118,7 +123,7 @@ impl Path {
         for side in self.sides(false) {
             let rest = origins.rows_where(|row| !is_node[row]);
             let keys = renamed(origins.gather(&rest), self.origin, side).with(self.node, rest);
-            let mut facts = self.any.join(cx, keys, Bits::from_iter([self.node]));
+            let mut facts = self.join_any(cx, keys, Bits::from_iter([self.node]));
             while missing > 0
                 && let Some(batch) = facts.try_next().await?
             {
@@ -199,11 +204,21 @@ impl Path {
 impl Edge {
     /// Joins some rows with its facts. None if it stays at its node.
     fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Option<Rows<'a>> {
-        let triple = self.triple.as_ref()?;
-        let Some(derived) = &self.derived else { return Some(triple.join(cx, batch, needed)) };
-        let on = &batch.vars() & &triple.vars();
-        Some(provider::join(cx, &**derived, batch, &on, needed))
+        Some(join_facts(cx, self.triple.as_ref()?, self.derived.as_deref(), batch, needed))
     }
+}
+
+/// Joins some rows with a pattern. A provider takes the place of its stated facts.
+fn join_facts<'a>(
+    cx: Cx<'a>,
+    triple: &'a Triple,
+    derived: Option<&'a dyn RowProvider>,
+    batch: Batch,
+    needed: Bits,
+) -> Rows<'a> {
+    let Some(derived) = derived else { return triple.join(cx, batch, needed) };
+    let on = &batch.vars() & &triple.vars();
+    provider::join(cx, derived, batch, &on, needed)
 }
 
 /// Walks that are under way.

@@ -6,9 +6,7 @@ use super::validator::{Validator, Warnings};
 use crate::batch::Batch;
 use crate::context::lock;
 use crate::ids::UNBOUND;
-use crate::provider::terms_with;
 use crate::{Id, QueryError, Result};
-use beam_functions::Value;
 use beam_wire::TermId;
 use beam_wire::shacl::RESULTS_MAX;
 use futures::future::BoxFuture;
@@ -202,14 +200,6 @@ impl Validator<'_, '_> {
             }
         };
         Ok(without(values, &passing))
-    }
-
-    /// The literals without a value. One that lies in its id has one.
-    async fn ill_formed(&self, literals: &[Id]) -> Result<Nodes> {
-        let hashed = literals.iter().zip(self.cx.ids.term_ids(literals)?).filter(|(_, term)| !term.is_inline());
-        let hashed = Vec::from_iter(hashed.map(|(id, _)| *id));
-        let terms = terms_with(self.cx, hashed.clone()).await?;
-        Ok(hashed.into_iter().zip(terms).filter(|(_, term)| Value::of(term).is_none()).map(|(id, _)| id).collect())
     }
 
     /// A fault for each language that a node has more than once.

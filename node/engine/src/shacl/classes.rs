@@ -1,9 +1,5 @@
-//! Instances of classes: a stated type, and any number of `rdfs:subClassOf` in the data or in the shapes graph.
-//!
-//! Vocabularies such as SPDX and Brick publish their classes and their named values in one file with their shapes. A type
-//! that only that file states satisfies `sh:class`, but makes no target.
+//! Instances of classes: a type, and any number of `rdfs:subClassOf`, in the data or in the [vocabulary](super::vocabulary).
 
-use super::graph::ShapesGraph;
 use super::model::Direction;
 use super::sets::{Nodes, Pairs, has, nodes_in, sorted, values_in, with_themselves, without};
 use super::validator::Validator;
@@ -14,44 +10,18 @@ use foldhash::{HashMap, HashSet};
 use oxrdf::NamedNodeRef;
 use oxrdf::vocab::{rdf, rdfs};
 
-/// The neighbours of each term in each direction.
-type Relation = HashMap<(Direction, TermId), Vec<TermId>>;
-
-/// What the shapes graph says about classes.
-#[derive(Debug, Default)]
-pub struct StatedClasses {
-    subclass_of: Relation,
-    types: Relation,
-}
-
 /// The direct superclasses and subclasses that a validation has read.
 pub type KnownClasses = HashMap<(Direction, Id), Nodes>;
-
-impl StatedClasses {
-    pub fn of(graph: &ShapesGraph) -> StatedClasses {
-        let relation = |predicate: NamedNodeRef<'_>| {
-            let mut relation = Relation::default();
-            for (subject, object) in graph.pairs(predicate.as_str()) {
-                let [subject, object] = [subject, object].map(TermId::of);
-                relation.entry((Direction::Forward, subject)).or_default().push(object);
-                relation.entry((Direction::Backward, object)).or_default().push(subject);
-            }
-            relation
-        };
-        StatedClasses { subclass_of: relation(rdfs::SUB_CLASS_OF), types: relation(rdf::TYPE) }
-    }
-}
 
 impl Validator<'_, '_> {
     /// Those nodes that pass `sh:class` for one of some classes.
     pub async fn instances_among(&self, nodes: &[Id], classes: &[TermId]) -> Result<Nodes> {
-        let mut types = self.stated_types(nodes).await?;
-        types.extend(self.in_shapes_graph(&self.shapes.classes.types, Direction::Forward, nodes)?);
-        self.with_class(types, classes).await
+        self.with_class(self.step(&rdf::TYPE.into(), Direction::Forward, nodes).await?, classes).await
     }
 
+    /// The types that the data gives to some nodes. Only these make targets.
     pub async fn stated_types(&self, nodes: &[Id]) -> Result<Pairs> {
-        self.step(&rdf::TYPE.into(), Direction::Forward, nodes).await
+        self.stated_step(&rdf::TYPE.into(), Direction::Forward, nodes).await
     }
 
     /// Those nodes whose type is one of some classes, or a subclass.
@@ -73,13 +43,13 @@ impl Validator<'_, '_> {
     /// The instances of some classes in the data.
     pub async fn instances(&self, classes: &[Id]) -> Result<Nodes> {
         let below = values_in(&self.hierarchy(classes, Direction::Backward).await?);
-        Ok(values_in(&self.step(&rdf::TYPE.into(), Direction::Backward, &below).await?))
+        Ok(values_in(&self.stated_step(&rdf::TYPE.into(), Direction::Backward, &below).await?))
     }
 
     /// The instances of some classes that the shapes graph names.
     pub async fn named_values(&self, classes: &[Id]) -> Result<Nodes> {
         let below = values_in(&self.hierarchy(classes, Direction::Backward).await?);
-        Ok(values_in(&self.in_shapes_graph(&self.shapes.classes.types, Direction::Backward, &below)?))
+        Ok(values_in(&self.in_shapes_graph(rdf::TYPE, Direction::Backward, &below)?))
     }
 
     /// Each class with itself and all classes above it, or backwards with those below it.
@@ -107,12 +77,12 @@ impl Validator<'_, '_> {
             classes.retain(|class| !known.contains_key(&(direction, *class)));
             known.extend(classes.iter().map(|class| ((direction, *class), Vec::new())));
 
-            let stated = self.in_shapes_graph(&self.shapes.classes.subclass_of, direction, &classes)?;
+            let stated = self.in_shapes_graph(rdfs::SUB_CLASS_OF, direction, &classes)?;
             new.extend(std::mem::replace(&mut classes, values_in(&stated)));
             edges.extend(stated);
         }
         self.remember(2 * new.len())?;
-        edges.extend(self.step(&rdfs::SUB_CLASS_OF.into(), direction, &sorted(new)).await?);
+        edges.extend(self.stated_step(&rdfs::SUB_CLASS_OF.into(), direction, &sorted(new)).await?);
 
         let mut known = lock(&self.classes);
         for (class, next) in &edges {
@@ -121,16 +91,10 @@ impl Validator<'_, '_> {
         self.remember(edges.len())
     }
 
-    fn in_shapes_graph(&self, relation: &Relation, direction: Direction, nodes: &[Id]) -> Result<Pairs> {
-        let mut pairs = Vec::new();
-        if relation.is_empty() {
-            return Ok(pairs);
-        }
-        for (node, term) in nodes.iter().zip(self.cx.ids.term_ids(nodes)?) {
-            if let Some(values) = relation.get(&(direction, term)) {
-                pairs.extend(self.cx.ids.number(values.iter().copied())?.into_iter().map(|value| (*node, value)));
-            }
-        }
-        Ok(pairs)
+    /// A blank class that the data repeats under another label does no harm, so no look-up for a copy is needed.
+    fn in_shapes_graph(&self, property: NamedNodeRef<'_>, direction: Direction, nodes: &[Id]) -> Result<Pairs> {
+        let keys = self.vocabulary_keys(Some(&property.into()), direction, nodes)?;
+        let facts = self.shapes.vocabulary.all_facts(&self.cx.ids, &keys)?;
+        Ok(facts.into_iter().map(|[subject, _, object]| direction.orient((subject, object))).collect())
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the facts of single properties.
+//! Reads the facts of single properties, in the data and in the [vocabulary](super::vocabulary).
 //!
 //! A whole validation runs a pattern for each, which can use adjacency lists. That of a write needs few facts, and each
 //! read is a round trip. So it reads the properties of a shape together, without compiling anything, and keeps them.
@@ -9,6 +9,7 @@ use super::validator::{Extent, Validator};
 use crate::batch::Batch;
 use crate::context::lock;
 use crate::data::Read;
+use crate::look_up::Key;
 use crate::{Id, Result};
 use beam_wire::fact::GraphPattern;
 use foldhash::HashMap;
@@ -24,6 +25,16 @@ pub type KnownFacts = HashMap<(Direction, Id, Id), Nodes>;
 impl Validator<'_, '_> {
     /// The facts of a property from some nodes.
     pub async fn step(&self, property: &NamedNode, direction: Direction, from: &[Id]) -> Result<Pairs> {
+        let stated = self.stated_step(property, direction, from).await?;
+        let published = self.in_vocabulary(Some(property), direction, from).await?;
+        if published.is_empty() {
+            return Ok(stated);
+        }
+        Ok(sorted(published.into_iter().map(|(node, (_, value))| (node, value)).chain(stated)))
+    }
+
+    /// The same in the data alone.
+    pub async fn stated_step(&self, property: &NamedNode, direction: Direction, from: &[Id]) -> Result<Pairs> {
         if from.is_empty() {
             return Ok(Vec::new());
         }
@@ -41,7 +52,7 @@ impl Validator<'_, '_> {
             .collect())
     }
 
-    /// All facts of a property.
+    /// All facts of a property in the data.
     pub async fn all_steps(&self, property: &NamedNode, direction: Direction) -> Result<Pairs> {
         self.run_step(property, direction, Batch::of(1)).await
     }
@@ -55,7 +66,41 @@ impl Validator<'_, '_> {
     pub async fn all_facts(&self, direction: Direction, from: &[Id]) -> Result<Vec<(Id, (Id, Id))>> {
         let (here, there) = direction.orient((self.this, self.value));
         let rows = Box::pin(self.run(ANY_FACT, column(here, from), &[here, self.path, there])).await?;
-        Ok(sorted((0..rows.len).map(|row| (rows.cell(here, row), (rows.cell(self.path, row), rows.cell(there, row))))))
+        let stated =
+            (0..rows.len).map(|row| (rows.cell(here, row), (rows.cell(self.path, row), rows.cell(there, row))));
+        Ok(sorted(self.in_vocabulary(None, direction, from).await?.into_iter().chain(stated)))
+    }
+
+    /// As [`Validator::all_facts`], for the vocabulary's facts of a property or of any, in no order.
+    async fn in_vocabulary(
+        &self,
+        property: Option<&NamedNode>,
+        direction: Direction,
+        from: &[Id],
+    ) -> Result<Vec<(Id, (Id, Id))>> {
+        let keys = self.vocabulary_keys(property, direction, from)?;
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        let from_node = |[subject, predicate, object]: [Id; 3]| {
+            let (node, value) = direction.orient((subject, object));
+            (node, (predicate, value))
+        };
+        Ok(Box::pin(self.vocabulary().facts(self.cx, &keys)).await?.into_iter().map(from_node).collect())
+    }
+
+    /// The keys that may have facts in the vocabulary, for a step along a property or along any.
+    pub fn vocabulary_keys(&self, property: Option<&NamedNode>, direction: Direction, from: &[Id]) -> Result<Vec<Key>> {
+        let vocabulary = &self.shapes.vocabulary;
+        let predicate = property.map(|property| self.shapes.properties[property].id);
+        if predicate.is_some_and(|predicate| !vocabulary.has_predicate(&predicate)) {
+            return Ok(Vec::new());
+        }
+        let key = |node| {
+            let (subject, object) = direction.orient((Some(node), None));
+            [subject, predicate, object]
+        };
+        Ok(self.cx.ids.term_ids(from)?.into_iter().filter(|node| vocabulary.mentions(node)).map(key).collect())
     }
 
     /// Reads what the property shapes of a shape will need of its values.
@@ -74,8 +119,8 @@ impl Validator<'_, '_> {
         self.fetch(Direction::Forward, &predicates, &values_in(pairs)).await
     }
 
-    /// Whether a node has so many values besides some others. If it has, only these join the read set, so that the writer
-    /// of a further value causes no conflict.
+    /// Whether the data gives a node so many values besides some others. If it does, only these join the read set, so that
+    /// the writer of a further value causes no conflict.
     pub async fn has_values(
         &self,
         (property, direction): (&NamedNode, Direction),

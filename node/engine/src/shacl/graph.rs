@@ -47,6 +47,15 @@ impl ShapesGraph {
         self.all(node, "select").chain(self.all(node, "ask")).next().is_some()
     }
 
+    /// The subject, the predicate and the object of each triple that a node reifies.
+    pub fn reified_by<'g>(&'g self, node: &Term) -> impl Iterator<Item = (&'g Term, &'g str, &'g Term)> + use<'g> {
+        self.objects(node, rdf::REIFIES.as_str()).filter_map(|reified| {
+            let Term::Triple(triple) = reified else { return None };
+            let [subject, Term::Iri(predicate), object] = &**triple else { return None };
+            Some((subject, predicate.as_str(), object))
+        })
+    }
+
     /// Some nodes, and all that a predicate leads to from them.
     pub fn reach<'g>(&'g self, nodes: impl Iterator<Item = &'g Term>, predicate: &str) -> BTreeSet<&'g Term> {
         let (mut open, mut reached) = (Vec::from_iter(nodes), BTreeSet::new());
@@ -89,13 +98,6 @@ impl ShapesGraph {
             (Term::Blank(_), _, Some(class)) => format!("for the class {}", shown(class)),
             _ => shown(shape),
         }
-    }
-
-    /// The subjects and objects of a predicate.
-    pub fn pairs<'g>(&'g self, predicate: &'g str) -> impl Iterator<Item = (&'g Term, &'g Term)> {
-        self.0
-            .iter()
-            .flat_map(move |(subject, own)| std::iter::repeat(subject).zip(own.get(predicate).into_iter().flatten()))
     }
 }
 

@@ -4,10 +4,10 @@
 //! [`scopes`] to which graphs they apply. Tests of values and queries become patterns, which the engine compiles when they
 //! are first needed. So validation has the access paths, the limits and the read set of any query.
 //!
-//! A [`validator`] works on thousands of nodes at a time. It follows [`paths`] through the stated [`facts`], finds
-//! [`classes`] and [`targets`], [checks](check) constraints, and decides the [`conformance`] of nested shapes. It does
-//! so for all targets of a [`request`], or for what a [write](mod@write) has [`affected`]. [`report`] turns what it finds
-//! into RDF, and a [`summary`] tells the author of shapes what has no effect.
+//! A [`validator`] works on thousands of nodes at a time. It follows [`paths`] through the stated [`facts`] and the
+//! [`vocabulary`] of the shapes graph, finds [`classes`] and [`targets`], [checks](check) constraints and [`literals`], and
+//! decides the [`conformance`] of nested shapes. It does so for all targets of a [`request`], or for what a [write](mod@write)
+//! has [`affected`]. [`report`] turns what it finds into RDF, and a [`summary`] tells the author of shapes what has no effect.
 
 mod affected;
 mod check;
@@ -15,6 +15,7 @@ mod classes;
 mod conformance;
 mod facts;
 mod graph;
+mod literals;
 mod model;
 mod parse;
 mod paths;
@@ -27,9 +28,12 @@ mod structure;
 mod summary;
 mod targets;
 mod validator;
+mod vocabulary;
 mod write;
 
+pub use parse::Usage;
 pub use request::{Validation, validate};
 pub use scopes::ScopedShapes;
 pub use summary::ShapesSummary;
+pub use vocabulary::{Sight, VocabularyReader, WithVocabulary};
 pub use write::{Affected, Write};

@@ -1,8 +1,8 @@
 //! Shapes, ready to be run. Shapes and patterns name one another by their positions.
 
 use super::affected::Triggers;
-use super::classes::StatedClasses;
 use super::structure::Structure;
+use super::vocabulary::Vocabulary;
 use crate::compile::prepared::Parameterized;
 use beam_sparql::algebra::Path;
 use beam_wire::shacl::is_warning;
@@ -11,6 +11,7 @@ use foldhash::HashMap;
 use oxrdf::{NamedNode, Variable};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 /// The variables of the patterns.
 pub const THIS: &str = "this";
@@ -38,10 +39,12 @@ pub struct Shapes {
     /// Each with the first shape that needs it.
     pub patterns: Vec<(Parameterized, ShapeId)>,
     pub properties: HashMap<NamedNode, Property>,
-    pub classes: StatedClasses,
+    pub vocabulary: Arc<Vocabulary>,
     pub triggers: Triggers,
     /// Why they cannot be used. Compiling their patterns may show further reasons.
     pub obstacles: Vec<String>,
+    /// The obstacles that an option has removed, together with their constraints and targets.
+    pub skipped: Vec<String>,
 }
 
 /// A property in some path.
@@ -86,6 +89,10 @@ pub struct TargetQuery {
     pub all: PatternId,
     /// The same among the given values of [`CANDIDATE`].
     pub among: PatternId,
+    /// The same as `among`, with the facts of the vocabulary alone.
+    pub in_vocabulary: PatternId,
+    /// The same as `among`, with the facts of the data alone.
+    pub in_data: PatternId,
     pub arguments: Arguments,
     pub reach: Reach,
 }
@@ -96,6 +103,8 @@ pub struct Constraint {
     /// What it expects, for people.
     pub expects: String,
     pub severity: Term,
+    /// Those of its annotations, which replace the messages of its shape.
+    pub messages: Vec<Term>,
     pub test: Test,
 }
 
@@ -215,6 +224,21 @@ impl Test {
             Test::Each(_) | Test::Property(_) | Test::Closed(_) => true,
             Test::Sparql(sparql) => sparql.is_ask,
             _ => false,
+        }
+    }
+
+    /// The patterns of its conditions and of its query.
+    pub fn patterns(&self) -> Vec<PatternId> {
+        let of_value = |test: &ValueTest| match test {
+            ValueTest::Filter(pattern) | ValueTest::Datatype(pattern) => Some(*pattern),
+            ValueTest::Class(_) | ValueTest::In(_) | ValueTest::Conforms(..) => None,
+        };
+        match self {
+            Test::Each(test) => of_value(test).into_iter().collect(),
+            Test::Count(_, tests) => tests.iter().filter_map(of_value).collect(),
+            Test::UniqueLanguages(pattern) | Test::Less(_, pattern) => vec![*pattern],
+            Test::Sparql(sparql) => vec![sparql.pattern],
+            Test::Equals(_) | Test::Disjoint(_) | Test::Property(_) | Test::Closed(_) => Vec::new(),
         }
     }
 

@@ -11,7 +11,7 @@ use crate::{Id, Result};
 use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra::Path;
 use beam_wire::command::Builder;
-use beam_wire::shacl::shown;
+use beam_wire::shacl::{SKIPPED, shown};
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 use oxrdf::NamedNodeRef;
@@ -188,12 +188,20 @@ fn messages(sparql: &Sparql, of_shape: &[Term], row: &[Option<Term>], at_fault: 
 
 /// The triples of a report.
 pub fn triples(conforms: bool, results: Vec<Outcome<'_>>) -> Box<dyn Iterator<Item = [Term; 3]> + Send + '_> {
-    let about_report = |predicate, object| [Term::Blank("report".into()), predicate, object];
     let node = |number: usize| Term::Blank(format!("result{number}"));
     let head = [about_report(iri(rdf::TYPE), sh("ValidationReport")), about_report(sh("conforms"), boolean(conforms))];
     let links = (1..=results.len()).map(move |number| about_report(sh("result"), node(number)));
     let results = (1..).zip(results).flat_map(|(number, result)| result_triples(format!("result{number}"), result));
     Box::new(head.into_iter().chain(links).chain(results))
+}
+
+/// The triples by which a report says what was skipped.
+pub fn skipped(reasons: Vec<String>) -> impl Iterator<Item = [Term; 3]> {
+    reasons.into_iter().map(|reason| about_report(Term::Iri(SKIPPED.into()), Term::string(reason)))
+}
+
+fn about_report(predicate: Term, object: Term) -> [Term; 3] {
+    [Term::Blank("report".into()), predicate, object]
 }
 
 /// `label` is that of the result's blank node.
@@ -224,7 +232,8 @@ fn properties(result: Outcome<'_>, paths: &mut PathTriples) -> Vec<(Term, Term)>
         ("sourceShape", Some(shape.node.clone())),
         ("sourceConstraint", if let Test::Sparql(sparql) = &constraint.test { sparql.source.clone() } else { None }),
     ];
-    let messages = [result.messages, shape.messages.clone()].into_iter().find(|messages| !messages.is_empty());
+    let messages = [&result.messages, &constraint.messages, &shape.messages];
+    let messages = messages.into_iter().find(|messages| !messages.is_empty()).cloned();
     let messages = messages.unwrap_or_else(|| vec![Term::string(&constraint.expects)]);
     let mut properties = vec![(iri(rdf::TYPE), sh("ValidationResult"))];
     properties.extend(single.into_iter().filter_map(|(name, value)| Some((sh(name), value?))));

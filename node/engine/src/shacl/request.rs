@@ -1,14 +1,14 @@
 //! Validates a graph with the shapes of a request.
 
 use super::graph::ShapesGraph;
-use super::parse::Usage;
+use super::parse::{Unusable, Usage};
 use super::report;
 use super::scopes::{Links, ScopedShapes};
 use super::validator::{Extent, Validator, Warnings};
 use crate::Limits;
 use crate::context::{Context, Options};
 use crate::count::count_up_to;
-use crate::dataset::{Dataset, readable};
+use crate::dataset::{Dataset, Graphs, readable};
 use crate::look_up::look_up;
 use crate::parse::{Footprint, given_dataset, metered};
 use crate::provider::terms_with;
@@ -22,9 +22,9 @@ use beam_wire::command::Builder;
 use beam_wire::env::Env;
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::message::{request, scope};
-use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH};
+use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH, UNUSABLE_SKIPPED};
 use beam_wire::shacl::{RESULTS_MAX, SH};
-use beam_wire::{Term, codec};
+use beam_wire::{Fact, Term, codec};
 use futures::stream::BoxStream;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -96,12 +96,13 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
         let links =
             Links::in_triples(&validation.shapes).for_dataset(validation.dataset.as_ref().map(|_| &whole.default));
         let linked = linked_shapes(&cx, &links).await?;
+        let unusable = setting_for_unusable(&cx).await?;
         let graphs = || linked.iter().chain([(&RESERVED.shapes, &validation.shapes)]);
         let mut meter = cx.meter("its shapes");
         meter.prepare_for(TRIPLE_STEPS * graphs().map(|(_, triples)| triples.len()).sum::<usize>()).await?;
         let parsing = meter.run(|meter| {
             let graphs = graphs().map(|(name, triples)| (*name, ShapesGraph::of(triples.iter().cloned()))).collect();
-            ScopedShapes::parse(&graphs, &links, Usage::OneValidation, meter)
+            ScopedShapes::parse(&graphs, &links, Usage::OneValidation, unusable, meter)
         });
         let scoped = parsing.await?;
         let _held = meter.into_held();
@@ -111,7 +112,7 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
             // The report has an order of its own, so rows need none.
             let Options { env, limits, version, cores, .. } = &cx.options;
             let options = Options { version: *version, cores: cores.clone(), ..Options::new(env, limits.clone()) };
-            let own = Validator::context(data, options, scope.dataset(&whole, &limits.rights));
+            let own = Validator::context(shapes, data, options, scope.dataset(&whole, &limits.rights));
             own.memory.include(cx.memory.used());
 
             let validator = Validator::new(&own, shapes, Extent::AllTargets, Warnings::Count);
@@ -121,7 +122,8 @@ pub fn validate<'a>(validation: &'a Validation, data: &'a dyn Data, options: Opt
 
         out.emit(Event::Head(Shape::Graph)).await;
         let (mut chunk, mut bytes) = (Vec::new(), 0);
-        let mut triples = report::triples(results.is_empty(), results).peekable();
+        let mut triples =
+            report::triples(results.is_empty(), results).chain(report::skipped(scoped.skipped())).peekable();
         while let Some(triple) = triples.next() {
             bytes += Builder::bytes_of(&triple, None);
             chunk.push(triple);
@@ -146,6 +148,13 @@ async fn linked_shapes(cx: &Context<'_>, links: &Links) -> Result<BTreeMap<TermI
         graphs.insert(graph, terms.as_chunks().0.to_vec());
     }
     Ok(graphs)
+}
+
+/// What the setting `skip-unusable-shapes` says, whatever the caller may read.
+async fn setting_for_unusable(cx: &Context<'_>) -> Result<Unusable> {
+    let Fact { subject, predicate, object, graph } = *UNUSABLE_SKIPPED;
+    let found = look_up(cx, &[[subject, predicate, object].map(Some)], &Graphs::Only(vec![graph]), 1).await?;
+    Ok(if found.is_empty() { Unusable::Refuse } else { Unusable::Skip })
 }
 
 /// A misspelt graph has no facts, and would conform to most shapes.

@@ -3,15 +3,15 @@
 //! As in RDF4J, a fact `:data sh:shapesGraph :shapes` in the reserved graph has `:data` validated by itself against the
 //! shapes in `:shapes`. The shapes of the reserved graph apply to all graphs together, unless such a link names it.
 
-use super::graph::{ShapesGraph, sh};
+use super::graph::{ShapesGraph, boolean, sh};
 use super::model::Shapes;
-use super::parse::{self, Usage};
+use super::parse::{self, Unusable, Usage};
 use super::validator::Warnings;
 use crate::dataset::{Dataset, Graphs, readable};
 use crate::meter::Meter;
 use crate::rewrite::graphs_meant_by;
 use crate::{Result, Rights};
-use beam_wire::settings::RESERVED;
+use beam_wire::settings::{RESERVED, SETTINGS_GRAPH, SKIP_UNUSABLE};
 use beam_wire::{Fact, Term, TermId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,15 +36,22 @@ pub enum Scope {
 pub struct Links(BTreeMap<TermId, BTreeSet<Scope>>);
 
 impl ScopedShapes {
+    /// `unusable` follows from the settings. The reserved graph may also state that setting itself.
     pub(super) fn parse(
         graphs: &BTreeMap<TermId, ShapesGraph>,
         links: &Links,
         usage: Usage,
+        unusable: Unusable,
         meter: &Meter<'_>,
     ) -> Result<ScopedShapes> {
+        let asks_to_skip = |graph: &ShapesGraph| {
+            graph.objects(&Term::Iri(SETTINGS_GRAPH.into()), SKIP_UNUSABLE).any(|value| *value == boolean(true))
+        };
+        let unusable = if graphs.get(&RESERVED.shapes).is_some_and(asks_to_skip) { Unusable::Skip } else { unusable };
+
         let mut scoped = ScopedShapes { linked: links.other_graphs(), ..ScopedShapes::default() };
         for (graph, scopes) in links.0.iter().filter_map(|(name, scopes)| Some((graphs.get(name)?, scopes))) {
-            let shapes = parse::shapes(graph, usage, meter)?;
+            let shapes = parse::shapes(graph, usage, unusable, meter)?;
             if !shapes.all.is_empty() {
                 scoped.sets.push((shapes, scopes.clone()));
             }
@@ -55,6 +62,11 @@ impl ScopedShapes {
     /// Whether any write may pass unseen, because no shape has a target, and no graph of data could get such a shape.
     pub fn is_empty(&self) -> bool {
         self.sets.is_empty() && self.linked.is_empty()
+    }
+
+    /// A sentence for each constraint or target that is skipped.
+    pub(super) fn skipped(&self) -> Vec<String> {
+        self.sets.iter().flat_map(|(shapes, _)| &shapes.skipped).cloned().collect()
     }
 
     pub(super) fn each(&self) -> Vec<(&Shapes, Scope)> {

@@ -28,15 +28,24 @@ pub struct Structure {
     pub owners: Option<BTreeSet<ShapeId>>,
 }
 
-/// Gives each shape its structure. Returns the shapes that cannot be used, with the reasons.
-pub fn analyse(shapes: &mut [Shape]) -> Vec<(ShapeId, String)> {
+/// Why a shape cannot be used.
+pub struct Flaw {
+    pub shape: ShapeId,
+    /// The position of the constraint at fault. None for the whole shape.
+    pub position: Option<usize>,
+    pub why: String,
+}
+
+/// Gives each shape its structure, in place of an earlier one.
+pub fn analyse(shapes: &mut [Shape]) -> Vec<Flaw> {
+    shapes.iter_mut().for_each(|shape| shape.structure = Structure::default());
     let nested = Vec::from_iter(shapes.iter().enumerate().map(|(shape, own)| own.nested(shape)));
     for (user, inner, _) in nested.iter().flatten() {
         shapes[*inner].structure.users.push(*user);
     }
     let components = components(shapes, &nested);
 
-    let mut obstacles = Vec::new();
+    let mut flaws = Vec::new();
     let mut depths = vec![0; shapes.len()];
     for (number, members) in components.iter().enumerate() {
         let edges = || members.iter().flat_map(|shape| &nested[*shape]);
@@ -50,7 +59,11 @@ pub fn analyse(shapes: &mut [Shape]) -> Vec<(ShapeId, String)> {
             let is_shared = structure.users.len() > 1 && !nested[shape].is_empty();
             *structure = Structure { cycle, is_negated, is_shared, owners, ..std::mem::take(structure) };
             if depth == DEPTH_MAX + 1 {
-                obstacles.push((shape, format!("shapes are nested more than {DEPTH_MAX} deep")));
+                flaws.push(Flaw {
+                    shape,
+                    position: None,
+                    why: format!("shapes are nested more than {DEPTH_MAX} deep"),
+                });
             }
         }
         for &(user, inner, polarity) in edges() {
@@ -59,12 +72,12 @@ pub fn analyse(shapes: &mut [Shape]) -> Vec<(ShapeId, String)> {
             if polarity == Polarity::Negative && members.contains(&inner) {
                 let why = "it refers to itself through sh:not, sh:xone, sh:qualifiedMaxCount or disjoint qualified shapes, \
                            so no verdict may fit: use sh:class and a target instead";
-                obstacles.push((user.shape, why.into()));
+                flaws.push(Flaw { shape: user.shape, position: Some(user.position), why: why.into() });
             }
         }
     }
     mark_strict(shapes);
-    obstacles
+    flaws
 }
 
 /// The strongly connected components, each before those that it refers to (Kosaraju's algorithm).

@@ -1,4 +1,8 @@
 //! The focus nodes of shapes.
+//!
+//! The [vocabulary](super::vocabulary) need not conform. So the type or the property that makes a node a target must be a fact
+//! of the data, while the subclasses may be anywhere. A query sees both. What it would also select in the vocabulary alone is a
+//! target only if the data gives it a type, or if the query selects it in the data alone.
 
 use super::model::{CANDIDATE, PatternId, ShapeId, Target, TargetQuery};
 use super::sets::{Nodes, column, nodes_in, sorted, without};
@@ -20,7 +24,10 @@ impl Validator<'_, '_> {
                 }
                 Target::Class(class) => self.instances(&self.cx.ids.number([*class])?).await?,
                 Target::Having(property, direction) => nodes_in(&self.all_steps(property, *direction).await?),
-                Target::Query(query) => self.selected(query, query.all, Batch::of(1)).await?,
+                Target::Query(query) => {
+                    let selected = self.selected(query, query.all, Batch::of(1)).await?;
+                    self.without_vocabulary(query, selected).await?
+                }
             });
         }
         Ok(sorted(all))
@@ -51,12 +58,31 @@ impl Validator<'_, '_> {
                 }
                 Ok(having)
             }
-            Target::Having(property, direction) => Ok(nodes_in(&self.step(property, *direction, nodes).await?)),
+            Target::Having(property, direction) => Ok(nodes_in(&self.stated_step(property, *direction, nodes).await?)),
             Target::Query(query) => {
-                let candidate = self.vars(&[Variable::new_unchecked(CANDIDATE)]).await[0];
-                self.selected(query, query.among, column(candidate, nodes)).await
+                self.without_vocabulary(query, self.selected_among(query, query.among, nodes).await?).await
             }
         }
+    }
+
+    /// Leaves out the nodes that a query has selected only for the vocabulary's own facts.
+    async fn without_vocabulary(&self, query: &TargetQuery, selected: Nodes) -> Result<Nodes> {
+        let mentioned = self.in_vocabulary_among(&selected)?;
+        let own = self.selected_among(query, query.in_vocabulary, &mentioned).await?;
+        let own = without(&own, &nodes_in(&self.stated_types(&own).await?));
+        let own = without(&own, &self.selected_among(query, query.in_data, &own).await?);
+        Ok(without(&selected, &own))
+    }
+
+    /// Those nodes that a fact of the vocabulary has.
+    pub fn in_vocabulary_among(&self, nodes: &[Id]) -> Result<Nodes> {
+        let terms = nodes.iter().zip(self.cx.ids.term_ids(nodes)?);
+        Ok(terms.filter(|(_, term)| self.shapes.vocabulary.mentions(term)).map(|(node, _)| *node).collect())
+    }
+
+    async fn selected_among(&self, query: &TargetQuery, pattern: PatternId, nodes: &[Id]) -> Result<Nodes> {
+        let candidate = self.vars(&[Variable::new_unchecked(CANDIDATE)]).await[0];
+        Box::pin(self.selected(query, pattern, column(candidate, nodes))).await
     }
 
     async fn selected(&self, query: &TargetQuery, pattern: PatternId, bindings: Batch) -> Result<Nodes> {

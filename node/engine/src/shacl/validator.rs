@@ -7,6 +7,7 @@ use super::graph::obstacle;
 use super::model::{Arguments, PATH, PatternId, ShapeId, Shapes, THIS, Target, VALUE};
 use super::report::Outcome;
 use super::sets::sorted;
+use super::vocabulary::VocabularyReader;
 use crate::batch::{Batch, Var, rows_for};
 use crate::bits::Bits;
 use crate::compile::prepared::Prepared;
@@ -27,6 +28,7 @@ const ROW_BYTES: usize = 32;
 const USUAL_COLUMNS: usize = 8;
 /// The list of obstacles ends at this size, so that it fits into an error.
 const OBSTACLES_BYTES_MAX: usize = 32 << 10;
+const HOW_TO_SKIP: &str = "To skip what cannot be used, run `beam config set skip-unusable-shapes true`";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Extent {
@@ -67,8 +69,10 @@ pub struct Validator<'a, 's> {
 }
 
 impl<'a, 's> Validator<'a, 's> {
-    pub fn context(data: &dyn Data, options: Options, dataset: Dataset) -> Box<Context<'_>> {
+    /// The context in which some shapes validate the default graph of a dataset.
+    pub fn context(shapes: &Shapes, data: &'a dyn Data, options: Options, dataset: Dataset) -> Box<Context<'a>> {
         let mut cx = Box::new(Context::new(data, options, dataset));
+        cx.vocabulary = Some(VocabularyReader::new(shapes.vocabulary.clone()));
         cx.batch_rows = rows_for(&cx, USUAL_COLUMNS);
         cx.reads_all = true;
         cx.statistics.all_facts = f64::MAX;
@@ -96,6 +100,10 @@ impl<'a, 's> Validator<'a, 's> {
             too_deep: Mutex::default(),
             detailed_results: AtomicUsize::new(0),
         }
+    }
+
+    pub fn vocabulary(&self) -> &VocabularyReader {
+        self.cx.vocabulary.as_ref().expect("the context of a validator has one")
     }
 
     /// The first results of all targets. They are the same on every node, because batches follow the order of the terms.
@@ -216,7 +224,7 @@ pub fn refuse(obstacles: Vec<String>) -> Result<()> {
     let obstacles = sorted(obstacles);
     let mut text = match &obstacles[..] {
         [] => return Ok(()),
-        [only] => return Err(QueryError::Invalid(only.clone())),
+        [only] => return Err(QueryError::Invalid(format!("{only}\n{HOW_TO_SKIP}"))),
         all => format!("the shapes have {} obstacles:", all.len()),
     };
     for (listed, obstacle) in obstacles.iter().enumerate() {
@@ -226,5 +234,5 @@ pub fn refuse(obstacles: Vec<String>) -> Result<()> {
         }
         text += &format!("\n- {obstacle}");
     }
-    Err(QueryError::Invalid(text))
+    Err(QueryError::Invalid(format!("{text}\n{HOW_TO_SKIP}")))
 }

@@ -2,7 +2,7 @@
 
 use super::affected::{Change, check_affected};
 use super::graph::ShapesGraph;
-use super::parse::Usage;
+use super::parse::{Unusable, Usage};
 use super::refusal::{RESULTS_MAX, violation};
 use super::report::Outcome;
 use super::scopes::{Links, ScopedShapes};
@@ -16,7 +16,7 @@ use crate::{BATCH_MAX, DefaultGraph, Held, Limits, Memory, QueryError, Reads, Re
 use beam_wire::command::{AccessPath, Builder, FactRef};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::settings::{RESERVED, WARNINGS_PASS, governs_validation};
+use beam_wire::settings::{RESERVED, UNUSABLE_SKIPPED, WARNINGS_PASS, governs_validation};
 use beam_wire::{CallError, Fact, Term, TermId};
 use futures::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ const SHAPE_FACTS_MAX: usize = 250_000;
 /// The changes of one transaction.
 pub struct Write {
     data: Planned,
-    /// Those of the reserved shapes graph, and of the setting for warnings.
+    /// Those of the reserved shapes graph, and of the settings that govern validation.
     shapes: Planned,
     bytes: usize,
     held: Held,
@@ -129,10 +129,14 @@ impl Write {
     /// All facts that decide after it how writes are validated, in ascending order.
     pub async fn shape_facts(&self, source: &dyn Source) -> Result<Vec<Fact>> {
         let whole = |graph| Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(graph) };
-        let Fact { subject, predicate, graph, .. } = *WARNINGS_PASS;
-        let setting = Pattern { subject: Some(subject), predicate: Some(predicate), ..whole(graph) };
+        let setting = |Fact { subject, predicate, graph, .. }| Pattern {
+            subject: Some(subject),
+            predicate: Some(predicate),
+            ..whole(graph)
+        };
+        let patterns = vec![whole(RESERVED.shapes), setting(*WARNINGS_PASS), setting(*UNUSABLE_SKIPPED)];
         let reserved = Overlay::new(source, &self.shapes);
-        let mut facts = reserved.lookup(vec![whole(RESERVED.shapes), setting], SHAPE_FACTS_MAX + 1).await?.facts;
+        let mut facts = reserved.lookup(patterns, SHAPE_FACTS_MAX + 1).await?.facts;
 
         let linked = Vec::from_iter(Links::in_facts(&facts).other_graphs().into_iter().map(whole));
         for graphs in linked.chunks(BATCH_MAX) {
@@ -213,12 +217,17 @@ impl Write {
         let mut reads = change.as_ref().map(|_| Reads::default());
         for (shapes, scope) in scoped.each() {
             let dataset = scope.dataset(&whole, &limits.rights);
-            let change = change.as_ref().map(|change| change.within(&dataset.default));
+            let mut change = change.as_ref().map(|change| change.within(&dataset.default));
             if change.as_ref().is_some_and(Change::is_empty) {
                 continue;
             }
 
-            let cx = Validator::context(&data, Options { reads, ..Options::new(env, limits.clone()) }, dataset);
+            let cx = Validator::context(shapes, &data, Options { reads, ..Options::new(env, limits.clone()) }, dataset);
+            if let Some(own) = &change
+                && Box::pin(own.may_change_vocabulary(&cx)).await?
+            {
+                change = None;
+            }
             let room = RESULTS_MAX - results.len();
             results.extend(match &change {
                 None => Validator::new(&cx, shapes, Extent::AllTargets, scoped.warnings).check_all(room).await?,
@@ -244,7 +253,8 @@ fn parse_stored(facts: &[Fact], terms: &BTreeMap<TermId, Term>, meter: &Meter<'_
     }
 
     let graphs = triples.into_iter().map(|(name, triples)| (name, ShapesGraph::of(triples.into_iter()))).collect();
-    let mut shapes = ScopedShapes::parse(&graphs, &Links::in_facts(facts), Usage::Stored, meter)?;
+    let unusable = if facts.contains(&UNUSABLE_SKIPPED) { Unusable::Skip } else { Unusable::Refuse };
+    let mut shapes = ScopedShapes::parse(&graphs, &Links::in_facts(facts), Usage::Stored, unusable, meter)?;
     if facts.contains(&WARNINGS_PASS) {
         shapes.warnings = Warnings::Pass;
     }

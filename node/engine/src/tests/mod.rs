@@ -1,5 +1,6 @@
 //! Whole queries and updates over facts in memory.
 
+mod axioms;
 mod expressions;
 mod extremes;
 mod geometries;

@@ -14,10 +14,12 @@ use beam_wire::term::XSD;
 use beam_wire::{Code, Term};
 use std::collections::{BTreeMap, BTreeSet};
 
+const SKIP_UNUSABLE: &str = "skip-unusable-shapes";
+
 /// Answers with the report, whether the data conforms or not.
 pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let of_fuseki: &[&str] = if exchange.is_for_fuseki() { &["default", "target"] } else { &[] };
-    exchange.parameters.only(&[&["graph", "at", "timeout", "format", "output"], of_fuseki].concat())?;
+    exchange.parameters.only(&[&["graph", "at", "timeout", "format", "output", SKIP_UNUSABLE], of_fuseki].concat())?;
     negotiate::triples(exchange)?;
     let target = exchange.parameters.one("target")?.map(|iri| check_iri(iri).map(|_| Term::Iri(iri.to_owned())));
     let target = target.transpose().map_err(|reason| Problem::invalid(format!("`target`: {reason}")))?;
@@ -29,10 +31,14 @@ pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
         Some("default" | DEFAULT_GRAPH) => caller.may_read(None).map(|()| Some(DEFAULT_GRAPH))?,
         named => caller.may_read(download::term(named).as_ref()).map(|()| named)?,
     };
+    let statement = match exchange.parameters.switch(SKIP_UNUSABLE)? {
+        Some(true) => Statement::validation_skipping_unusable,
+        _ => Statement::validation,
+    };
     let shapes = Upload::of(exchange, body)?.triples().await?;
     let named = graph.filter(|graph| ![UNION_GRAPH, DEFAULT_GRAPH].contains(graph));
     let graph = graph.map(str::to_owned);
-    let validation = exchange.env().blocking(move || Statement::validation(&shapes, graph.as_deref())).await?;
+    let validation = exchange.env().blocking(move || statement(&shapes, graph.as_deref())).await?;
 
     let begin = |position| async move {
         if named.is_some() && !download::look_for(exchange, named, position).await?.1 {

@@ -164,6 +164,8 @@ impl Reasoner {
                 self.conclude(node, head, value);
             }
             Body::Join { then, .. } => self.postpone(found, then, subscriber(Gets::SameValue)),
+            Body::HasSelf(_) if found == node => self.conclude(node, head, node),
+            Body::HasSelf(_) => {}
             Body::Mutual(_) if found == node => {}
             Body::Mutual(relation) => self.postpone(found, relation, subscriber(Gets::NodeIfMutual)),
             Body::Witnessed { value, witness, class, .. } => {

@@ -33,6 +33,8 @@ pub enum Body {
     Join { link: Symbol, then: Symbol },
     /// The `link` leads from `x` to the value.
     HasValue { link: Symbol, value: TermId },
+    /// The relation leads from `x` to itself.
+    HasSelf(Symbol),
     /// `x` is in the class, and gets the value.
     GetsValue { class: Symbol, value: TermId },
     /// `x` is in the class, and is its own value.
@@ -179,6 +181,7 @@ impl Body {
             Body::Implied(symbol)
             | Body::Includes(symbol)
             | Body::Reflexive(symbol)
+            | Body::HasSelf(symbol)
             | Body::Mutual(symbol)
             | Body::GetsValue { class: symbol, .. }
             | Body::Join { link: symbol, .. }

@@ -137,6 +137,11 @@ impl<'a> Translation<'a> {
             PropertyRule::Transitive => self.rules.add(role.link, Body::Join { link: role.link, then: role.step }),
             PropertyRule::Chain(ref links) => self.add_chain(concept, links),
             PropertyRule::ValueOf { class, value } => self.add_value(concept, class, value),
+            PropertyRule::SelfOf(class) => {
+                let class = self.class(class);
+                self.rules.add(role.step, Body::Reflexive(class));
+                self.rules.add(role.has_some, Body::Implied(class));
+            }
             PropertyRule::Types => self.add_types(concept),
             PropertyRule::Reflexive(ref classes) => self.add_reflexive(concept, classes),
             // scm-eqc2, scm-eqp2
@@ -217,7 +222,7 @@ impl<'a> Translation<'a> {
         self.rules.add(answer, Body::Reflexive(nodes));
     }
 
-    /// cls-int1, cls-hv2, cls-svf1
+    /// cls-int1, cls-hv2, cls-svf1, and `owl:hasSelf`
     async fn add_definitions(&mut self, cx: Cx<'_>) {
         let mut restrictions: BTreeMap<TermId, Vec<[TermId; 2]>> = BTreeMap::new();
         for (term, rules) in &self.schema.class_rules {
@@ -231,6 +236,10 @@ impl<'a> Translation<'a> {
                     ClassRule::HasValue { property, value } => {
                         let link = self.role(Concept::role(*property)).link;
                         self.rules.add(head, Body::HasValue { link, value: *value });
+                    }
+                    ClassRule::HasSelf(property) => {
+                        let link = self.role(Concept::role(*property)).link;
+                        self.rules.add(head, Body::HasSelf(link));
                     }
                     ClassRule::SomeValues { property, class, .. } => {
                         restrictions.entry(*property).or_default().push([*term, *class])

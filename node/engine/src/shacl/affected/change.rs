@@ -3,6 +3,7 @@
 //! The data before the change is not needed. A path reads the same before and after, up to the first changed fact that it
 //! meets. The way to that fact is unchanged, so it can be followed backwards in the new data.
 
+use crate::context::Cx;
 use crate::data::FactPage;
 use crate::dataset::Graphs;
 use crate::rights::only;
@@ -58,6 +59,12 @@ impl Change {
     pub fn within(&self, graphs: &Graphs) -> Change {
         let within = |facts: &[Fact]| facts.iter().copied().filter(|fact| graphs.contains(&fact.graph)).collect();
         Change { inserted: within(&self.inserted), deleted: within(&self.deleted), ..*self }
+    }
+
+    /// Whether it can show or hide the blank nodes of the vocabulary, on which the result of any target may depend.
+    pub async fn may_change_vocabulary(&self, cx: Cx<'_>) -> Result<bool> {
+        let Some(reader) = &cx.vocabulary else { return Ok(false) };
+        reader.may_change_copy(cx, [&self.inserted, &self.deleted]).await
     }
 
     pub fn is_empty(&self) -> bool {

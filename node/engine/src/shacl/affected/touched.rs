@@ -51,6 +51,7 @@ impl Touched {
             validator.cx.work(0).await;
         }
         Box::pin(search.follow_classes(change.is_of_write)).await?;
+        search.follow_types_of_vocabulary()?;
         Ok(search.touched)
     }
 
@@ -256,6 +257,18 @@ impl Search<'_> {
             members.extend(above.into_iter().map(|class| (class, below.clone())));
         }
         Ok(members)
+    }
+
+    /// A node of the vocabulary that a query selects becomes a target when the data gives it a type.
+    fn follow_types_of_vocabulary(&mut self) -> Result<()> {
+        let selecting = &self.validator.shapes.triggers.selecting;
+        if selecting.is_empty() {
+            return Ok(());
+        }
+        let typed = nodes_in(&self.inserted.steps(&rdf::TYPE.into(), Direction::Forward));
+        let typed = self.validator.in_vocabulary_among(&typed)?;
+        selecting.iter().for_each(|shape| self.touched.add_candidates(*shape, &typed));
+        Ok(())
     }
 
     fn is_negated(&self, shape: ShapeId) -> bool {

@@ -4,6 +4,7 @@ use crate::shacl::model::{ConstraintId, Direction, Reach, ShapeId, Shapes, Targe
 use beam_sparql::algebra::Path;
 use beam_wire::TermId;
 use foldhash::HashMap;
+use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
 pub struct Triggers {
@@ -12,6 +13,8 @@ pub struct Triggers {
     pub(super) by_predicate: HashMap<Option<TermId>, Listed>,
     /// The shapes that have each class as a target.
     pub(super) targeting: HashMap<TermId, Vec<ShapeId>>,
+    /// The shapes that have a query as a target.
+    pub(super) selecting: BTreeSet<ShapeId>,
     /// The `sh:class` constraints of each class.
     pub(super) testing: HashMap<TermId, Vec<ConstraintId>>,
 }
@@ -77,7 +80,10 @@ impl Triggers {
                 let path = if *direction == Direction::Forward { step } else { Path::Reverse(step.into()) };
                 return vec![(path, Effect::FirstValue)];
             }
-            Target::Query(query) => return of_query(&query.reach, Effect::Selected, Effect::AllSelected),
+            Target::Query(query) => {
+                self.selecting.insert(shape);
+                return of_query(&query.reach, Effect::Selected, Effect::AllSelected);
+            }
         }
         Vec::new()
     }

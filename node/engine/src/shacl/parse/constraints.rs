@@ -5,6 +5,7 @@ use super::{PART_STEPS, Parser, datatypes};
 use crate::Result;
 use crate::shacl::graph::lexical;
 use crate::shacl::model::{THIS, Test, VALUE, ValueTest};
+use crate::shacl::vocabulary::Sight;
 use beam_sparql::algebra::{Element, Expression, Operator, Path, Pattern};
 use beam_wire::shacl::{SH, shown};
 use beam_wire::{Term, TermId};
@@ -32,7 +33,7 @@ impl<'g> Parser<'g> {
             ),
             "uniqueLang" if graph.is_on(shape, name) => {
                 let language = Element::Bind(Variable::new_unchecked(THIS), call("LANG"));
-                let pattern = self.add_pattern(Pattern::Sequence(vec![language]), &[VALUE]);
+                let pattern = self.add_pattern(Pattern::Sequence(vec![language]), &[VALUE], Sight::Data);
                 (Test::UniqueLanguages(pattern), "must have at most one value in each language".into())
             }
             "equals" => {

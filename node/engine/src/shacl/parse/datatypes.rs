@@ -1,5 +1,6 @@
-//! Which literals of XML Schema's datatypes are well-formed (XML Schema 1.1, part 2, sections 3.3 and 3.4).
+//! Which literals are well-formed: those of XML Schema's datatypes (XML Schema 1.1, part 2, sections 3.3 and 3.4), and geometries.
 
+use beam_geo::Geometry;
 use beam_wire::term::XSD;
 
 /// The datatypes whose values the engine parses.
@@ -14,7 +15,7 @@ const DIGIT: &str = "([A-Za-z0-9+/] ?)";
 
 /// Whether a literal of a datatype is well-formed only if the engine finds its value.
 pub fn is_parsed(datatype: &str) -> bool {
-    PARSED.split(' ').any(|name| datatype.strip_prefix(XSD) == Some(name))
+    Geometry::is_datatype(datatype) || PARSED.split(' ').any(|name| datatype.strip_prefix(XSD) == Some(name))
 }
 
 /// The regular expression, in XPath's syntax, that a literal of a datatype must match.

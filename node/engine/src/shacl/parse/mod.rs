@@ -1,28 +1,31 @@
 //! Reads the shapes that have targets, and all that they refer to. It goes on after an obstacle, to list them all.
 
+mod annotations;
 mod constraints;
 mod datatypes;
 mod matches;
 mod parameter;
 mod prebinding;
 mod reach;
+mod skip;
 mod sparql;
 
 use super::affected::Triggers;
-use super::classes::StatedClasses;
 use super::graph::{ShapesGraph, lexical, obstacle, sh, to_oxrdf};
 use super::model::{Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, Shapes, THIS, Target, VALUE};
 use super::structure::{self, Structure};
+use super::vocabulary::{Sight, Vocabulary};
 use crate::Result;
 use crate::compile::prepared::Parameterized;
 use crate::meter::Meter;
+use annotations::Annotations;
 use beam_sparql::algebra::{Expression, Name, Path, Pattern, TermPattern, TriplePattern};
 use beam_wire::shacl::SH;
 use beam_wire::{Term, TermId};
 use oxrdf::vocab::{rdf, rdfs};
 use oxrdf::{NamedNode, Variable};
 use parameter::Parameter;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How deep paths nest.
 const DEPTH_MAX: usize = 32;
@@ -30,14 +33,30 @@ const DEPTH_MAX: usize = 32;
 const PART_BYTES: usize = 512;
 const PART_STEPS: usize = 2000;
 const OWL_CLASS: &str = "http://www.w3.org/2002/07/owl#Class";
+/// An instance of these classes is both a shape and a class.
+const SHAPE_CLASSES: [&str; 2] = ["http://www.w3.org/ns/shacl#ShapeClass", "http://datashapes.org/dash#ShapeClass"];
+/// The namespaces of the properties of node expressions.
+const OF_EXPRESSIONS: [&str; 3] = [SH, "http://www.w3.org/ns/shacl-node-expr#", "http://www.w3.org/ns/sparql#"];
+/// If a node of a path has several of these properties, the first one counts.
+pub const PATH_OPERATORS: [&str; 5] =
+    ["alternativePath", "inversePath", "zeroOrMorePath", "oneOrMorePath", "zeroOrOnePath"];
 const TARGETS: [&str; 5] = ["targetNode", "targetClass", "targetSubjectsOf", "targetObjectsOf", "target"];
 
 /// For how long the verdicts of shapes must hold.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Usage {
+    /// For the version of one request.
     OneValidation,
     /// Until the next write, so they must follow from the data alone.
     Stored,
+}
+
+/// What becomes of shapes with a constraint or a target that cannot run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Unusable {
+    Refuse,
+    /// The [rest](skip) of them runs.
+    Skip,
 }
 
 struct Parser<'g> {
@@ -45,6 +64,9 @@ struct Parser<'g> {
     meter: &'g Meter<'g>,
     usage: Usage,
     shapes: Shapes,
+    annotations: Annotations<'g>,
+    /// The shapes with a constraint that could not be read.
+    weakened: BTreeSet<ShapeId>,
     /// The constraint components that the graph defines.
     components: Vec<&'g Term>,
     /// The nodes of the shapes so far, with their names. Those beyond [`Shapes::all`] are still to be read.
@@ -54,18 +76,20 @@ struct Parser<'g> {
     filters: BTreeMap<String, PatternId>,
 }
 
-pub fn shapes(graph: &ShapesGraph, usage: Usage, meter: &Meter<'_>) -> Result<Shapes> {
+pub fn shapes(graph: &ShapesGraph, usage: Usage, unusable: Unusable, meter: &Meter<'_>) -> Result<Shapes> {
     let mut parser = Parser {
         graph,
         meter,
         usage,
         shapes: Shapes::default(),
+        annotations: Annotations::of(graph),
+        weakened: BTreeSet::new(),
         components: components(graph),
         nodes: Vec::new(),
         positions: BTreeMap::new(),
         filters: BTreeMap::new(),
     };
-    parser.add_pattern(fact(Name::Variable(Variable::new_unchecked(PATH))), &[]);
+    parser.add_pattern(fact(Name::Variable(Variable::new_unchecked(PATH))), &[], Sight::Data);
     parser.step(rdf::TYPE.into());
     parser.step(rdfs::SUB_CLASS_OF.into());
 
@@ -82,10 +106,14 @@ pub fn shapes(graph: &ShapesGraph, usage: Usage, meter: &Meter<'_>) -> Result<Sh
     }
 
     let mut shapes = parser.shapes;
-    for (shape, why) in structure::analyse(&mut shapes.all) {
-        shapes.obstacles.push(obstacle(&shapes.all[shape].name, why));
+    if unusable == Unusable::Skip {
+        skip::skip_unusable(&mut shapes, parser.weakened, meter)?;
+    } else {
+        for flaw in structure::analyse(&mut shapes.all) {
+            shapes.obstacles.push(obstacle(&shapes.all[flaw.shape].name, flaw.why));
+        }
     }
-    shapes.classes = StatedClasses::of(graph);
+    shapes.vocabulary = Vocabulary::of(graph, meter)?.into();
     shapes.triggers = Triggers::of(&shapes);
     Ok(shapes)
 }
@@ -99,6 +127,20 @@ pub fn components(graph: &ShapesGraph) -> Vec<&Term> {
             && graph.is_a(node, &[&format!("{SH}ConstraintComponent")])
     };
     graph.0.keys().filter(is_component).collect()
+}
+
+/// The node with the query that checks a component, in a shape with or without a path.
+pub fn validator_of<'g>(graph: &'g ShapesGraph, component: &Term, has_path: bool) -> Option<&'g Term> {
+    let own = if has_path { "propertyValidator" } else { "nodeValidator" };
+    graph.all(component, own).chain(graph.all(component, "validator")).find(|node| graph.has_query(node))
+}
+
+/// Whether a value of `sh:targetNode` is a node expression of SHACL 1.2, and not the target itself.
+pub fn is_expression(graph: &ShapesGraph, value: &Term) -> bool {
+    let is_of_expression = |predicate: &String| {
+        predicate == rdf::FIRST.as_str() || OF_EXPRESSIONS.iter().any(|namespace| predicate.starts_with(namespace))
+    };
+    matches!(value, Term::Blank(_)) && graph.0.get(value).is_some_and(|own| own.keys().any(is_of_expression))
 }
 
 impl<'g> Parser<'g> {
@@ -116,7 +158,7 @@ impl<'g> Parser<'g> {
     /// Whether a node is both a shape and a class.
     fn is_own_target(&self, node: &Term) -> bool {
         let is_shape = self.graph.is_a(node, &[&format!("{SH}NodeShape"), &format!("{SH}PropertyShape")]);
-        is_shape && self.graph.is_a(node, &[rdfs::CLASS.as_str(), OWL_CLASS])
+        (is_shape && self.graph.is_a(node, &[rdfs::CLASS.as_str(), OWL_CLASS])) || self.graph.is_a(node, &SHAPE_CLASSES)
     }
 
     /// The position of a shape that the current one refers to.
@@ -166,21 +208,40 @@ impl<'g> Parser<'g> {
         }
 
         let path = self.attempt(|this| graph.one(node, "path")?.map(|path| this.path(node, path, 0)).transpose())?;
+        let is_path_readable = path.is_some();
         shape.path = path.flatten();
         shape.targets = self.targets(&shape, node)?;
         let severity = self.attempt(|_| graph.one(node, "severity"))?.flatten().cloned();
         let severity = severity.unwrap_or_else(|| sh("Violation"));
 
+        let earlier_obstacles = self.shapes.obstacles.len();
         for parameter in self.parameters(node) {
             self.pay(1)?;
-            if let Some((test, expects)) = self.attempt(|this| this.test(parameter))?.flatten() {
-                let (initial, rest) = parameter.name.split_at(1);
-                let component = sh(&format!("{}{rest}ConstraintComponent", initial.to_uppercase()));
-                shape.constraints.push(Constraint { component, expects, severity: severity.clone(), test });
-            }
+            shape.constraints.extend(self.attempt(|this| this.constraint(parameter, &severity))?.flatten());
         }
         self.add_sparql_constraints(&mut shape, &severity)?;
+
+        if !is_path_readable {
+            shape.constraints.clear();
+        }
+        if !is_path_readable || self.shapes.obstacles.len() > earlier_obstacles {
+            self.weakened.insert(self.shapes.all.len());
+        }
         Ok(shape)
+    }
+
+    /// None if the parameter states no constraint of SHACL Core, or an annotation deactivates it.
+    fn constraint(&mut self, parameter: Parameter<'g>, of_shape: &Term) -> Result<Option<Constraint>> {
+        let annotation = self.annotations.on(parameter.shape, &[(&[SH, parameter.name].concat(), parameter.value)])?;
+        if annotation.is_deactivated {
+            return Ok(None);
+        }
+        let Some((test, expects)) = self.test(parameter)? else { return Ok(None) };
+
+        let (initial, rest) = parameter.name.split_at(1);
+        let component = sh(&format!("{}{rest}ConstraintComponent", initial.to_uppercase()));
+        let severity = annotation.severity.unwrap_or_else(|| of_shape.clone());
+        Ok(Some(Constraint { component, expects, severity, messages: annotation.messages, test }))
     }
 
     fn targets(&mut self, shape: &Shape, node: &'g Term) -> Result<Vec<Target>> {
@@ -189,7 +250,8 @@ impl<'g> Parser<'g> {
             targets.extend(self.attempt(|this| this.target(shape, parameter))?.into_iter().flatten());
         }
 
-        let listed = self.graph.all(node, "targetNode").map(|own| Ok((TermId::of(own), to_oxrdf(own)?)));
+        let listed = self.graph.all(node, "targetNode").filter(|own| !is_expression(self.graph, own));
+        let listed = listed.map(|own| Ok((TermId::of(own), to_oxrdf(own)?)));
         let listed: BTreeMap<_, _> = listed.collect::<Result<_>>()?;
         targets.extend((!listed.is_empty()).then_some(Target::Nodes(listed)));
         Ok(targets)
@@ -201,6 +263,9 @@ impl<'g> Parser<'g> {
             "targetSubjectsOf" => vec![Target::Having(self.step(parameter.iri()?), Direction::Forward)],
             "targetObjectsOf" => vec![Target::Having(self.step(parameter.iri()?), Direction::Backward)],
             "target" => self.query_targets(shape, parameter)?,
+            "targetNode" if is_expression(self.graph, parameter.value) && self.graph.has_query(parameter.value) => {
+                vec![self.select_expression(shape, parameter.value)?]
+            }
             "entailment" => return Err(parameter.unsupported()),
             _ => Vec::new(),
         })
@@ -252,7 +317,7 @@ impl<'g> Parser<'g> {
     fn step(&mut self, property: NamedNode) -> NamedNode {
         if !self.shapes.properties.contains_key(&property) {
             let id = TermId::of(&Term::Iri(property.as_str().into()));
-            let pattern = self.add_pattern(fact(Name::Iri(property.clone())), &[]);
+            let pattern = self.add_pattern(fact(Name::Iri(property.clone())), &[], Sight::Data);
             self.shapes.properties.insert(property.clone(), Property { id, pattern });
         }
         property
@@ -263,14 +328,14 @@ impl<'g> Parser<'g> {
         if let Some(known) = self.filters.get(&text) {
             return *known;
         }
-        let pattern = self.add_pattern(Pattern::default().filtered(vec![condition]), &[THIS, VALUE]);
+        let pattern = self.add_pattern(Pattern::default().filtered(vec![condition]), &[THIS, VALUE], Sight::Data);
         self.filters.insert(text, pattern);
         pattern
     }
 
-    fn add_pattern(&mut self, pattern: Pattern, given: &[&str]) -> PatternId {
+    fn add_pattern(&mut self, pattern: Pattern, given: &[&str], sight: Sight) -> PatternId {
         let given = given.iter().copied().map(Variable::new_unchecked).collect();
-        self.shapes.patterns.push((Parameterized { pattern, given }, self.shapes.all.len()));
+        self.shapes.patterns.push((Parameterized { pattern, given, sight }, self.shapes.all.len()));
         self.shapes.patterns.len() - 1
     }
 }

@@ -1,21 +1,22 @@
 //! Queries in shapes: `sh:sparql`, the constraint components that a shapes graph defines, and `sh:target`.
 
-use super::Parser;
 use super::parameter::Parameter;
 use super::prebinding::PreBinding;
 use super::reach::{Analysis, Known};
+use super::{Parser, validator_of};
 use crate::rewrite::Rewriter;
 use crate::shacl::graph::{lexical, obstacle, sh, to_oxrdf};
 use crate::shacl::model::{
     self, Constraint, PATH, Reach, Shape, Sparql, THIS, Target, TargetQuery, Test, VALUE, properties_of,
 };
+use crate::shacl::vocabulary::Sight;
 use crate::{QueryError, Result};
 use beam_rdf::prefixes::COMMON;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Form, Pattern};
 use beam_wire::Term;
 use beam_wire::settings::SHAPES_GRAPH;
-use beam_wire::shacl::shown;
+use beam_wire::shacl::{SH, shown};
 use oxrdf::Variable;
 use oxrdf::vocab::rdf;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,22 +24,14 @@ use std::collections::{BTreeMap, BTreeSet};
 const IMPORTS: &str = "http://www.w3.org/2002/07/owl#imports";
 pub const GRAPH_VARIABLE: &str = "shapesGraph";
 
-/// The values of parameters, by their names.
+/// The values of parameters, by their properties.
 type Arguments<'g> = Vec<(&'g str, &'g Term)>;
 
 impl<'g> Parser<'g> {
     pub(super) fn add_sparql_constraints(&mut self, shape: &mut Shape, severity: &Term) -> Result<()> {
         let graph = self.graph;
         for node in graph.all(&shape.node, "sparql").filter(|node| !graph.is_on(node, "deactivated")) {
-            let Some(query) = self.attempt(|this| this.constraint_query(shape, [node, node], Vec::new()))? else {
-                continue;
-            };
-            shape.constraints.push(Constraint {
-                component: sh("SPARQLConstraintComponent"),
-                expects: "must not be found by the query of sh:sparql".into(),
-                severity: graph.all(node, "severity").next().unwrap_or(severity).clone(),
-                test: Test::Sparql(Sparql { source: Some(node.clone()), ..query }.into()),
-            });
+            self.attempt(|this| this.add_query(shape, node, severity))?;
         }
         for component in self.components.clone() {
             self.attempt(|this| this.add_component(shape, component, severity))?;
@@ -46,20 +39,37 @@ impl<'g> Parser<'g> {
         Ok(())
     }
 
-    fn add_component(&mut self, shape: &mut Shape, component: &'g Term, severity: &Term) -> Result<()> {
-        let graph = self.graph;
-        let own = if shape.path.is_some() { "propertyValidator" } else { "nodeValidator" };
-        let mut validators = graph.all(component, own).chain(graph.all(component, "validator"));
-        let Some(validator) = validators.find(|node| graph.has_query(node)) else { return Ok(()) };
+    fn add_query(&mut self, shape: &mut Shape, node: &'g Term, of_shape: &Term) -> Result<()> {
+        let annotation = self.annotations.on(&shape.node, &[(&[SH, "sparql"].concat(), node)])?;
+        if annotation.is_deactivated {
+            return Ok(());
+        }
+        let query = self.constraint_query(shape, [node, node], Vec::new(), annotation.messages)?;
+        let severity = annotation.severity.or_else(|| self.graph.all(node, "severity").next().cloned());
+        shape.constraints.push(Constraint {
+            component: sh("SPARQLConstraintComponent"),
+            expects: "must not be found by the query of sh:sparql".into(),
+            severity: severity.unwrap_or_else(|| of_shape.clone()),
+            messages: Vec::new(),
+            test: Test::Sparql(Sparql { source: Some(node.clone()), ..query }.into()),
+        });
+        Ok(())
+    }
 
+    fn add_component(&mut self, shape: &mut Shape, component: &'g Term, of_shape: &Term) -> Result<()> {
+        let Some(validator) = validator_of(self.graph, component, shape.path.is_some()) else { return Ok(()) };
         for arguments in self.arguments(&shape.node, component)?.into_iter().filter(|own| !own.is_empty()) {
-            let test = Test::Sparql(self.constraint_query(shape, [validator, component], arguments)?.into());
-            let expects = format!("must pass {}", shown(component));
+            let annotation = self.annotations.on(&shape.node, &arguments)?;
+            if annotation.is_deactivated {
+                continue;
+            }
+            let query = self.constraint_query(shape, [validator, component], arguments, annotation.messages)?;
             shape.constraints.push(Constraint {
                 component: component.clone(),
-                expects,
-                severity: severity.clone(),
-                test,
+                expects: format!("must pass {}", shown(component)),
+                severity: annotation.severity.unwrap_or_else(|| of_shape.clone()),
+                messages: Vec::new(),
+                test: Test::Sparql(query.into()),
             });
         }
         Ok(())
@@ -74,15 +84,23 @@ impl<'g> Parser<'g> {
 
         let mut targets = Vec::new();
         for arguments in self.arguments(target, owner)? {
-            let query = self.target_query(shape, owner, &arguments.into_iter().collect());
+            let arguments = BTreeMap::from_iter(by_names(arguments));
+            let parsed = self.parse_query(shape, owner, &Vec::from_iter(arguments.keys().copied()));
+            let query = parsed.and_then(|(_, pattern)| self.target_query(pattern, &arguments));
             targets.push(Target::Query(query.map_err(|error| in_query(shape, error))?));
         }
         Ok(targets)
     }
 
-    fn target_query(&mut self, shape: &Shape, node: &Term, arguments: &BTreeMap<&str, &Term>) -> Result<TargetQuery> {
+    /// In SHACL 1.2, a value of `sh:targetNode` may select the targets by a query with any one variable.
+    pub(super) fn select_expression(&mut self, shape: &Shape, node: &Term) -> Result<Target> {
+        let pattern = self.parse_query(shape, node, &[]).and_then(|(_, pattern)| returning_this(pattern));
+        let query = pattern.and_then(|pattern| self.target_query(pattern, &BTreeMap::new()));
+        query.map(Target::Query).map_err(|error| in_query(shape, error))
+    }
+
+    fn target_query(&mut self, mut pattern: Pattern, arguments: &BTreeMap<&str, &Term>) -> Result<TargetQuery> {
         let mut given = Vec::from_iter(arguments.keys().copied());
-        let (_, mut pattern) = self.parse_query(shape, node, &given)?;
         let this = Variable::new_unchecked(THIS);
         if !pattern.projected().contains(&this) || arguments.contains_key(THIS) {
             return Err(invalid("a target must be a SELECT that returns ?this"));
@@ -94,11 +112,13 @@ impl<'g> Parser<'g> {
         let reach = self.reach(&pattern, arguments, Known::default())?;
         Rewriter::new(self.meter).pattern(&mut pattern)?;
 
-        let all = self.add_pattern(pattern.clone(), &given);
+        let all = self.add_pattern(pattern.clone(), &given, Sight::Both);
         let candidate = Element::Bind(this, Expression::Variable(Variable::new_unchecked(model::CANDIDATE)));
         given.push(model::CANDIDATE);
-        let among = self.add_pattern(Pattern::Sequence(vec![candidate, Element::Join(pattern)]), &given);
-        Ok(TargetQuery { all, among, arguments: as_terms(arguments)?, reach })
+        let pattern = Pattern::Sequence(vec![candidate, Element::Join(pattern)]);
+        let [among, in_vocabulary, in_data] =
+            [Sight::Both, Sight::Vocabulary, Sight::Data].map(|sight| self.add_pattern(pattern.clone(), &given, sight));
+        Ok(TargetQuery { all, among, in_vocabulary, in_data, arguments: as_terms(arguments)?, reach })
     }
 
     /// Each combination of the values that a shape has for the parameters of a component.
@@ -108,26 +128,33 @@ impl<'g> Parser<'g> {
             let Some(Term::Iri(property)) = self.graph.one(parameter, "path")? else {
                 return Err(self.graph.wrong(component, "the sh:path of each of its parameters must be an IRI"));
             };
-            let name = property.rsplit(['#', '/', ':']).next().unwrap_or_default();
             let values = Vec::from_iter(self.graph.objects(shape, property));
             if !values.is_empty() || !self.graph.is_on(parameter, "optional") {
                 self.pay(combinations.len() * values.len())?;
-                let extended =
-                    |value: &'g Term| combinations.iter().map(move |before| [&before[..], &[(name, value)]].concat());
+                let extended = |value: &'g Term| {
+                    combinations.iter().map(move |before| [&before[..], &[(&**property, value)]].concat())
+                };
                 combinations = values.into_iter().flat_map(extended).collect();
             }
         }
         Ok(combinations)
     }
 
-    /// `nodes` are the one with the query, and its component.
-    fn constraint_query(&mut self, shape: &Shape, nodes: [&Term; 2], arguments: Arguments<'_>) -> Result<Sparql> {
+    /// `nodes` are the one with the query, and its component. The messages of an annotation replace theirs.
+    fn constraint_query(
+        &mut self,
+        shape: &Shape,
+        nodes: [&Term; 2],
+        arguments: Arguments<'_>,
+        annotated: Vec<Term>,
+    ) -> Result<Sparql> {
         let of_node = |node| Vec::from_iter(self.graph.all(node, "message").cloned());
-        let messages = nodes.map(of_node).into_iter().find(|messages| !messages.is_empty()).unwrap_or_default();
+        let mut messages = [annotated].into_iter().chain(nodes.map(of_node));
+        let messages = messages.find(|messages| !messages.is_empty()).unwrap_or_default();
 
         let name_of_graph = Term::Iri(SHAPES_GRAPH.into());
         let mut arguments = BTreeMap::from_iter(
-            [(GRAPH_VARIABLE, &name_of_graph), ("currentShape", &shape.node)].into_iter().chain(arguments),
+            [(GRAPH_VARIABLE, &name_of_graph), ("currentShape", &shape.node)].into_iter().chain(by_names(arguments)),
         );
         arguments.retain(|name, _| ![THIS, VALUE].contains(name));
         self.query(shape, nodes[0], arguments, messages).map_err(|error| in_query(shape, error))
@@ -165,7 +192,7 @@ impl<'g> Parser<'g> {
         let reach = self.reach(&pattern, &arguments, pre_bound)?;
         Rewriter::new(self.meter).pattern(&mut pattern)?;
 
-        let pattern = self.add_pattern(pattern, &given);
+        let pattern = self.add_pattern(pattern, &given, Sight::Both);
         Ok(Sparql { pattern, is_ask, arguments: as_terms(&arguments)?, outputs, messages, source: None, reach })
     }
 
@@ -214,6 +241,27 @@ impl<'g> Parser<'g> {
             _ => Err(invalid("only SELECT and ASK without FROM are allowed")),
         }
     }
+}
+
+/// A query knows a parameter by the local name of its property.
+fn by_names<'g>(arguments: Arguments<'g>) -> impl Iterator<Item = (&'g str, &'g Term)> {
+    arguments.into_iter().map(|(property, value)| (property.rsplit(['#', '/', ':']).next().unwrap_or_default(), value))
+}
+
+/// Lets the only variable of a SELECT trade names with `?this`.
+fn returning_this(mut pattern: Pattern) -> Result<Pattern> {
+    let [returned] = pattern.projected() else {
+        return Err(invalid("the sh:select of an sh:targetNode must return exactly one variable"));
+    };
+    let returned = returned.clone();
+    pattern.variables_mut(&mut |variable| {
+        if *variable == returned {
+            *variable = Variable::new_unchecked(THIS);
+        } else if variable.as_str() == THIS {
+            *variable = returned.clone();
+        }
+    });
+    Ok(pattern)
 }
 
 fn as_terms(arguments: &BTreeMap<&str, &Term>) -> Result<model::Arguments> {
