@@ -25,6 +25,8 @@ pub struct Axioms<'a> {
     graphs: &'a Graphs,
     /// The objects by predicate and subject.
     facts: BTreeMap<TermId, BTreeMap<TermId, BTreeSet<TermId>>>,
+    /// The keys whose facts are among those.
+    kept_keys: BTreeSet<Key>,
     pub provenance: Provenance,
     pub bytes: usize,
     held: Held,
@@ -33,7 +35,15 @@ pub struct Axioms<'a> {
 impl<'a> Axioms<'a> {
     pub fn new(cx: Cx<'a>, graphs: &'a Graphs) -> Axioms<'a> {
         let held = cx.memory.hold("the axioms of the ontology");
-        Axioms { cx, graphs, facts: BTreeMap::new(), provenance: Provenance::default(), bytes: 0, held }
+        Axioms {
+            cx,
+            graphs,
+            facts: BTreeMap::new(),
+            kept_keys: BTreeSet::new(),
+            provenance: Provenance::default(),
+            bytes: 0,
+            held,
+        }
     }
 
     pub async fn read_predicates(&mut self, predicates: &[TermId], enough: usize) -> Result<()> {
@@ -60,7 +70,8 @@ impl<'a> Axioms<'a> {
 
     /// Reads the keys that it has not read yet, until it has `enough` facts.
     async fn read(&mut self, mut keys: Vec<Key>, enough: usize) -> Result<()> {
-        keys.retain(|key| self.provenance.keys.insert(*key));
+        keys.retain(|key| self.kept_keys.insert(*key));
+        self.provenance.keys.extend(&keys);
         let facts = self.look_up(&keys, enough).await?;
         self.keep(&facts).await
     }

@@ -49,7 +49,8 @@ fn the_members_of_a_self_restriction_link_to_themselves() {
 #[test]
 fn same_classes_and_properties_are_equivalent() {
     let facts = ":Person owl:sameAs :E21 . :Human owl:sameAs :E21 . :Human a owl:Class . :E21 rdfs:subClassOf :E39 .
-        :knows owl:sameAs :P1 . :P1 rdfs:range :Known . :ann a :Person ; :knows :bob ; owl:sameAs :anna . :cat a :Human";
+        :knows owl:sameAs :P1 . :P1 rdfs:range :Known . :ann a :Person ; :knows :bob ; owl:sameAs :anna . :cat a :Human .
+        :near a owl:SymmetricProperty ; owl:sameAs :beside . :ann :beside :cat";
     let individuals = String::from_iter((0..1000).map(|n| format!(":a{n} owl:sameAs :b{n} . ")));
     for others in ["", &individuals] {
         let memory = inferring(&format!("{others} {facts}"));
@@ -59,6 +60,7 @@ fn same_classes_and_properties_are_equivalent() {
             (":ann a ?x", "x:E21 x:E39 x:Human x:Person"),
             (":ann :P1 ?x", "x:bob"),
             ("?x a :Known", "x:bob"),
+            (":cat :near ?x", "x:ann"),
             (":Person rdfs:subClassOf ?x", "x:E21 x:E39 x:Human x:Person"),
             (":P1 owl:equivalentProperty ?x", "x:knows"),
             (":anna ?p ?x", ""),
