@@ -162,8 +162,16 @@ pub type Arguments = Vec<(Variable, oxrdf::Term)>;
 pub struct Reach {
     /// Those along these paths from the node.
     pub paths: Vec<Path>,
-    /// All facts of the properties in these paths.
-    pub unconnected: Vec<Path>,
+    /// Those along these paths, whatever the focus node is.
+    pub unconnected: Vec<Unconnected>,
+}
+
+/// A path of a query that does not begin at the focus node.
+#[derive(Debug)]
+pub struct Unconnected {
+    pub path: Path,
+    /// The IRI at which it begins. None for any node.
+    pub start: Option<TermId>,
 }
 
 /// Whether a value that conforms to a nested shape can only help its user to conform.

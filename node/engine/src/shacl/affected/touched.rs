@@ -121,7 +121,9 @@ impl Search<'_> {
                 let nodes = self.origins(path).await?;
                 self.touched.add_nodes(constraint, &nodes);
             }
-            Effect::AllNodes(constraint) => self.touched.everywhere.extend([constraint]),
+            Effect::AllNodes(_, Some(start)) | Effect::AllSelected(Some(start))
+                if !self.is_origin(start, path).await? => {}
+            Effect::AllNodes(constraint, _) => self.touched.everywhere.extend([constraint]),
             Effect::Predicates(constraint) => self.follow_predicates(constraint).await?,
             Effect::FirstValue => {
                 let nodes = self.with_first_value(path).await?;
@@ -131,7 +133,9 @@ impl Search<'_> {
                 let nodes = self.origins(path).await?;
                 self.touched.add_candidates(shape, &nodes);
             }
-            Effect::AllSelected => self.touched.add_candidates(shape, &Box::pin(self.validator.targets(shape)).await?),
+            Effect::AllSelected(_) => {
+                self.touched.add_candidates(shape, &Box::pin(self.validator.targets(shape)).await?)
+            }
         }
         Ok(())
     }
@@ -139,6 +143,12 @@ impl Search<'_> {
     async fn origins(&self, path: &Path) -> Result<Vec<Id>> {
         let of_inserts = self.inserted.origins(path, Direction::Forward).await?;
         Ok([of_inserts, self.deleted.origins(path, Direction::Forward).await?].concat())
+    }
+
+    /// Whether a path from one node meets a changed fact.
+    async fn is_origin(&self, node: TermId, path: &Path) -> Result<bool> {
+        let node = self.validator.cx.ids.number([node])?[0];
+        Ok(self.origins(path).await?.contains(&node))
     }
 
     /// A new value cannot break a minimum, and a lost one nothing but that and `sh:equals`. Either may mend a constraint,

@@ -41,16 +41,16 @@ pub(super) enum Effect {
     Values,
     /// A constraint may have another result for the node at which the path begins.
     Node(ConstraintId),
-    /// The same for all nodes.
-    AllNodes(ConstraintId),
+    /// The same for all nodes, if the path meets the fact from its [start](crate::shacl::model::Unconnected::start).
+    AllNodes(ConstraintId, Option<TermId>),
     /// The subject of the fact may have a predicate that a closed shape forbids.
     Predicates(ConstraintId),
     /// The node may have got its first value of a property, and be a target now.
     FirstValue,
     /// The query of a target may select the node now.
     Selected,
-    /// The same for all nodes.
-    AllSelected,
+    /// The same for all nodes, under the condition of [`Effect::AllNodes`].
+    AllSelected(Option<TermId>),
 }
 
 impl Triggers {
@@ -96,7 +96,7 @@ impl Triggers {
             }
             Test::Equals(path) | Test::Disjoint(path) | Test::Less(path, _) => vec![(path.clone(), Effect::Node(id))],
             Test::Closed(_) => vec![(Path::Except(Vec::new()), Effect::Predicates(id))],
-            Test::Sparql(sparql) => of_query(&sparql.reach, Effect::Node(id), Effect::AllNodes(id)),
+            Test::Sparql(sparql) => of_query(&sparql.reach, Effect::Node(id), |start| Effect::AllNodes(id, start)),
             Test::Each(_) | Test::Count(..) | Test::UniqueLanguages(_) | Test::Property(_) => Vec::new(),
         }
     }
@@ -131,7 +131,7 @@ impl Trigger {
     }
 }
 
-fn of_query(reach: &Reach, connected: Effect, unconnected: Effect) -> Vec<(Path, Effect)> {
+fn of_query(reach: &Reach, connected: Effect, unconnected: impl Fn(Option<TermId>) -> Effect) -> Vec<(Path, Effect)> {
     let connected = reach.paths.iter().map(|path| (path.clone(), connected));
-    connected.chain(reach.unconnected.iter().map(|path| (path.clone(), unconnected))).collect()
+    connected.chain(reach.unconnected.iter().map(|own| (own.path.clone(), unconnected(own.start)))).collect()
 }

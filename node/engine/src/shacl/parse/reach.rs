@@ -3,14 +3,15 @@
 //! `$this :code ?c . ?other :code ?c` reads along `:code` and `:code/^:code`. Its rows for a node can change only if one
 //! of these paths meets a changed fact. That holds because a pattern is reached only through others that every row with
 //! a match of it must match, too. A pattern that nothing connects with the focus node can change the rows of all nodes.
+//! If one of its ends is an IRI, as in `?p a :Relation`, that takes a changed fact which the path from this IRI meets.
 
 use crate::Result;
 use crate::TEXT_QUERY;
 use crate::meter::Meter;
-use crate::shacl::model::Reach;
+use crate::shacl::model::{Reach, Unconnected};
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Name, Path, Pattern, TermPattern, TriplePattern};
-use beam_wire::Term;
+use beam_wire::{Term, TermId};
 use oxrdf::vocab::rdf;
 use oxrdf::{NamedNode, Variable};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,6 +33,8 @@ pub struct Known {
 /// A triple or path pattern. An end is none unless it is a variable.
 struct Atom {
     ends: [Option<String>; 2],
+    /// The ends that are IRIs.
+    iris: [Option<TermId>; 2],
     path: Path,
 }
 
@@ -70,6 +73,21 @@ impl Known {
     }
 }
 
+impl Atom {
+    fn into_unconnected(self) -> Unconnected {
+        let Atom { ends, iris, path } = self;
+        match iris {
+            [start @ Some(_), _] => Unconnected { path, start },
+            [None, start @ Some(_)] => Unconnected { path: Path::Reverse(path.into()), start },
+            // Between two variables, an empty path matches each node of any fact.
+            _ if path.may_be_empty() && ends.iter().all(Option::is_some) => {
+                Unconnected { path: any_predicate(), start: None }
+            }
+            _ => Unconnected { path, start: None },
+        }
+    }
+}
+
 impl Analysis<'_> {
     /// Analyses a pattern that is joined with rows of which something is known. Returns what is known of its own rows.
     pub fn joined(&mut self, pattern: &Pattern, outer: &Known) -> Result<Known> {
@@ -99,7 +117,7 @@ impl Analysis<'_> {
             Pattern::Graph(_, inner) => {
                 // Without a triple of its own, GRAPH asks whether the graph has any fact.
                 if !matches!(&**inner, Pattern::Triples(triples) if !triples.is_empty()) {
-                    self.reach.unconnected.push(any_predicate());
+                    self.reach.unconnected.push(Unconnected { path: any_predicate(), start: None });
                 }
                 known.merge(self.joined(inner, &known)?);
             }
@@ -113,11 +131,7 @@ impl Analysis<'_> {
             Pattern::Values(_) | Pattern::Service(..) => {}
         }
 
-        for Atom { ends, path } in open {
-            // Between two variables, an empty path matches each node of any fact.
-            let matches_all = path.may_be_empty() && ends.iter().all(Option::is_some);
-            self.reach.unconnected.push(if matches_all { any_predicate() } else { path });
-        }
+        self.reach.unconnected.extend(open.into_iter().map(Atom::into_unconnected));
         Ok(known)
     }
 
@@ -144,9 +158,7 @@ impl Analysis<'_> {
     fn join(&mut self, pattern: &Pattern, known: &mut Known, open: &mut Vec<Atom>) -> Result<()> {
         match pattern {
             Pattern::Triples(triples) => open.extend(triples.iter().map(|triple| self.atom(triple))),
-            Pattern::Path(own) => {
-                open.push(Atom { ends: [&own.subject, &own.object].map(|end| self.end(end)), path: own.path.clone() })
-            }
+            Pattern::Path(own) => open.push(self.between([&own.subject, &own.object], own.path.clone())),
             Pattern::Sequence(elements) if elements.iter().all(|element| matches!(element, Element::Join(_))) => {
                 elements.iter().try_for_each(|element| self.element(element, known, open))?
             }
@@ -172,7 +184,7 @@ impl Analysis<'_> {
             let Some((position, end)) = connected.min_by_key(rank) else { return Ok(()) };
 
             let mut steps = steps_to(&open[position], end).expect("it is connected").clone();
-            let Atom { ends, path } = open.remove(position);
+            let Atom { ends, path, .. } = open.remove(position);
             // An empty path between two free variables matches the focus node once that has any fact.
             let is_free = |end: &Option<String>| end.as_ref().is_some_and(|end| !self.everywhere.bound.contains(end));
             if ends.iter().all(is_free) && steps.iter().chain([&path]).all(Path::may_be_empty) {
@@ -224,14 +236,27 @@ impl Analysis<'_> {
 
     fn atom(&self, TriplePattern { subject, predicate, object }: &TriplePattern) -> Atom {
         let path = match predicate {
-            Name::Iri(iri) if *iri == TEXT_QUERY => return Atom { ends: [None, None], path: any_predicate() },
+            Name::Iri(iri) if *iri == TEXT_QUERY => {
+                return Atom { ends: [None, None], iris: [None, None], path: any_predicate() };
+            }
             Name::Iri(iri) => Path::Iri(iri.clone()),
             Name::Variable(variable) => match self.arguments.get(variable.as_str()) {
                 Some(Term::Iri(iri)) => Path::Iri(NamedNode::new_unchecked(iri)),
                 _ => any_predicate(),
             },
         };
-        Atom { ends: [subject, object].map(|end| self.end(end)), path }
+        self.between([subject, object], path)
+    }
+
+    fn between(&self, ends: [&TermPattern; 2], path: Path) -> Atom {
+        let iri = |end: &TermPattern| match end {
+            TermPattern::Iri(iri) => Some(TermId::of(&Term::Iri(iri.as_str().into()))),
+            TermPattern::Variable(variable) => {
+                self.arguments.get(variable.as_str()).map(|term| TermId::of(term)).filter(TermId::is_iri)
+            }
+            _ => None,
+        };
+        Atom { ends: ends.map(|end| self.end(end)), iris: ends.map(iri), path }
     }
 
     fn end(&self, term: &TermPattern) -> Option<String> {

@@ -201,7 +201,8 @@ impl<'g> Parser<'g> {
         analysis.joined(pattern, &Known::default().with(THIS, Vec::new()))?;
 
         let reach = analysis.reach;
-        for property in reach.paths.iter().chain(&reach.unconnected).flat_map(properties_of).flatten() {
+        let unconnected = reach.unconnected.iter().map(|own| &own.path);
+        for property in reach.paths.iter().chain(unconnected).flat_map(properties_of).flatten() {
             self.step(property.clone());
         }
         Ok(reach)

@@ -27,7 +27,7 @@ const PATHS: [[&str; 2]; 7] = [
     ["(rdf:type [ sh:zeroOrMorePath <SUB> ])", "a/<SUB>*"],
     ["(rdf:type <SUB> ONE)", "a/<SUB>/ONE"],
 ];
-const CONSTRAINTS: [&str; 24] = [
+const CONSTRAINTS: [&str; 26] = [
     "sh:minCount 1",
     "sh:maxCount 1",
     "sh:class :C%",
@@ -51,6 +51,8 @@ const CONSTRAINTS: [&str; 24] = [
     "sh:sparql [ sh:select 'SELECT $this { $this <x:p%>/<x:p%> ?v } GROUP BY $this HAVING(COUNT(*) > 1)' ]",
     "sh:sparql [ sh:select 'SELECT $this ?value { $this a ?c . ?c <SUB>+ ?value OPTIONAL { ?value <x:p%> ?v } FILTER(!BOUND(?v)) }' ]",
     "sh:sparql [ sh:select 'SELECT $this ?value { $this <x:p%> ?value . <x:v%> <x:p%>* ?value }' ]",
+    "sh:sparql [ sh:select 'SELECT $this ?value { ?p rdfs:subPropertyOf+ <x:p%> . $this ?p ?value }' ; sh:prefixes :prefixes ]",
+    "sh:sparql [ sh:select 'SELECT $this { $this <x:p%> [] FILTER NOT EXISTS { [] <x:p%>/a/<SUB>* <x:C%> } }' ]",
     ":kind :C%",
 ];
 const DEFINITIONS: &str = ":prefixes sh:declare [ sh:prefix 'rdfs' ; sh:namespace 'http://www.w3.org/2000/01/rdf-schema#'^^<ANY_URI> ] .
