@@ -78,6 +78,9 @@ fn a_published_node_is_a_target_only_through_the_data() {
         let shapes = format!("{CARS} :S {target} ; sh:path :seats ; sh:minInclusive 1");
         assert_eq!(passing(&shapes, writes), [true, false], "{target}");
     }
+    let by_seats = "sh:target [ sh:select 'SELECT ?this { ?this <x:seats> ?seats }' ]";
+    assert_eq!(passing(&format!("{CARS} :S {by_seats} ; sh:path :seats ; sh:minInclusive 1"), writes), [true, false]);
+
     for target in ["sh:targetObjectsOf :seats", "sh:target [ sh:select 'SELECT ?this { ?car <x:seats> ?this }' ]"] {
         let shapes = format!("{CARS} :S {target} ; sh:minInclusive 1");
         assert_eq!(passing(&shapes, [":v :seats 1", ":v :seats 0"]), [true, false], "{target}");
