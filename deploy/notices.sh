@@ -40,3 +40,6 @@ sed -En '/^\/\/ Made with Natural Earth/,/^$/ s|^// ?||p' node/gateway/src/page/
 
 printf '\n======== schema.org 30.0 (CC-BY-SA-3.0), the terms of the built-in JSON-LD context\n'
 sed -En 's/^# //p' node/rdf/src/read/jsonld/schema_org.txt
+
+printf '\n======== EPSG Geodetic Parameter Dataset (EPSG Terms of Use), the parameters of national grids\n'
+sed -n '1s/^# Written by grids.py. //p' node/geo/src/system/grids.txt

@@ -2,11 +2,13 @@
 
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::report::Notice;
 use beam_wire::env::Env;
 use beam_wire::message::api::{QueryReply, Shape};
+use beam_wire::message::notice::Noticed;
 use beam_wire::quic::untyped::Replies;
 use beam_wire::term::Term;
-use beam_wire::{CallError, Code, Name, Version, codec};
+use beam_wire::{CallError, Code, Name, Version};
 use futures::stream::{self, Stream};
 use std::collections::{BTreeSet, VecDeque};
 use tokio::time::Instant;
@@ -26,6 +28,7 @@ pub struct Answer {
     ready: VecDeque<Row>,
     reads: Reads,
     summary: Option<Summary>,
+    notice: Option<Box<Notice>>,
     /// Keeps the connections open, and the request known.
     _client: Option<Client>,
 }
@@ -76,9 +79,11 @@ impl Answer {
         deadline: Instant,
     ) -> Result<Answer, CallError> {
         let no_head = || CallError::elsewhere(Code::Internal, "the result has no head");
-        let Some(QueryReply::Head { version, shape }) = next_reply(&mut replies).await? else { return Err(no_head()) };
-        let (ready, reads, summary) = (VecDeque::new(), Reads::default(), None);
-        let mut answer = Answer { node, version, shape, replies, env, deadline, ready, reads, summary, _client: None };
+        let head = next_reply(&mut replies).await?.map(|head| head.reply);
+        let Some(QueryReply::Head { version, shape }) = head else { return Err(no_head()) };
+        let (ready, reads, summary, notice) = (VecDeque::new(), Reads::default(), None, None);
+        let mut answer =
+            Answer { node, version, shape, replies, env, deadline, ready, reads, summary, notice, _client: None };
         answer.fill().await?;
         Ok(answer)
     }
@@ -176,7 +181,12 @@ impl Answer {
         self.summary.filter(|_| self.ready.is_empty())
     }
 
-    /// Reads all remaining rows into memory.
+    /// Why rows may be missing. It comes with the end of the result, so ask after [`Answer::next`] has returned none.
+    pub fn notice(&self) -> Option<&Notice> {
+        self.notice.as_deref()
+    }
+
+    /// Reads all remaining rows into memory. A [notice](Answer::notice) is logged as a warning.
     ///
     /// # Errors
     /// As [`Answer::next`].
@@ -184,8 +194,24 @@ impl Answer {
         Ok(self.all_and_reads().await?.0)
     }
 
+    /// As [`Answer::all`], but returns the notice.
+    ///
+    /// # Errors
+    /// As [`Answer::next`].
+    pub async fn all_with_notice(mut self) -> Result<(QueryResult, Option<Notice>), ClientError> {
+        Ok((self.rest().await?, self.notice.map(|notice| *notice)))
+    }
+
     /// As [`Answer::all`], and returns the read set.
     pub(crate) async fn all_and_reads(mut self) -> Result<(QueryResult, Reads), ClientError> {
+        let result = self.rest().await?;
+        if let Some(notice) = &self.notice {
+            tracing::warn!("{notice}");
+        }
+        Ok((result, self.reads))
+    }
+
+    async fn rest(&mut self) -> Result<QueryResult, ClientError> {
         let mut rows = Vec::new();
         while let Some(row) = self.next().await? {
             rows.push(row);
@@ -194,13 +220,15 @@ impl Answer {
             Shape::Graph => rows.drain(..).filter_map(triple).collect(),
             Shape::Solutions { .. } | Shape::Boolean(_) => Vec::new(),
         };
-        let Answer { version, shape, reads, summary, .. } = self;
-        Ok((QueryResult { version, shape, rows, triples, summary: summary.unwrap_or_default() }, reads))
+        let shape = std::mem::replace(&mut self.shape, Shape::Graph);
+        Ok(QueryResult { version: self.version, shape, rows, triples, summary: self.summary.unwrap_or_default() })
     }
 
     /// Receives one reply.
     async fn fill(&mut self) -> Result<(), CallError> {
-        match next_reply(&mut self.replies).await? {
+        let (reply, notice) = next_reply(&mut self.replies).await?.map(|next| (next.reply, next.notice)).unzip();
+        self.notice = notice.flatten().map(|notice| Box::new(Notice::of_unusable(notice)));
+        match reply {
             Some(QueryReply::Rows(rows)) => self.ready.extend(rows),
             Some(QueryReply::Triples(triples)) => self.ready.extend(triples.into_iter().map(|t| t.map(Some).into())),
             Some(QueryReply::Summary { facts_fetched, requests, hedges }) => {
@@ -230,8 +258,8 @@ impl QueryResult {
     }
 }
 
-async fn next_reply(replies: &mut Replies) -> Result<Option<QueryReply>, CallError> {
-    Ok(replies.receive().await?.map(|reply| codec::decode(&reply)).transpose()?)
+async fn next_reply(replies: &mut Replies) -> Result<Option<Noticed<QueryReply>>, CallError> {
+    Ok(replies.receive().await?.map(|reply| Noticed::decode(&reply)).transpose()?)
 }
 
 fn triple(row: Row) -> Option<[Term; 3]> {

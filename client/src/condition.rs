@@ -69,7 +69,7 @@ impl Client {
         match self.for_one_call().send_update(&request, &Copies::default()).await {
             Ok(updated) => {
                 self.observe(updated.outcome.version);
-                Ok(updated.into())
+                Ok(updated)
             }
             // However another api node has planned its copy, that has the same conflict.
             Err(ClientError::OutcomeUnknown { last: Some(last), .. })

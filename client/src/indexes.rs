@@ -2,12 +2,19 @@
 
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::report::Notice;
 use crate::settings::setting;
+use crate::statement::Statement;
 use beam_wire::message::indexes::{AllIndexes, ApiAllIndexes, BuildProgress};
 use beam_wire::message::search::{ApiIndexes, Indexes};
 use beam_wire::own::own_statement;
 use beam_wire::settings::{Analyzer, IndexDefinition, SPATIAL_INDEX, TextIndex};
 use beam_wire::{Name, Position, Term, TermId, Version};
+
+/// No place is in this window, so an index proposes only the objects that it cannot use.
+const MEETS_NOTHING: &str = "SELECT (COUNT(*) AS ?n) { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } \
+    FILTER(<http://www.opengis.net/def/function/geosparql/sfIntersects>(?o, \
+    'POINT(1e30 1e30)'^^<http://www.opengis.net/ont/geosparql#wktLiteral>)) }";
 
 /// The indexes of a database, and how far its views have built them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,6 +89,18 @@ impl Client {
         let verb = if is_on { "INSERT" } else { "DELETE" };
         let sparql = format!("{verb} DATA {{ {} }}", setting(&format!("<{SPATIAL_INDEX}> <{predicate}>")));
         Ok(self.update(&own_statement(&sparql)).await?.version)
+    }
+
+    /// The objects of a predicate that no window in degrees can find, because they are no geometries, or have no place on the earth.
+    /// The notice has their number and one of them. None if there is none in the graphs that the caller may read.
+    ///
+    /// Without a spatial index, this reads all facts of the predicate.
+    ///
+    /// # Errors
+    /// As [`Client::query_statement`].
+    pub async fn unusable_geometries(&self, predicate: &str) -> Result<Option<Notice>, ClientError> {
+        let statement = Statement::new(MEETS_NOTHING).bind("p", Term::Iri(predicate.into())).infer(false);
+        Ok(self.query_statement(&statement, Position::Recent).await?.all_with_notice().await?.1)
     }
 
     /// The indexes of all kinds, with their progress. Views that did not know of an index yet begin with it now.

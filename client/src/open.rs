@@ -11,6 +11,7 @@ use crate::report::Notice;
 use crate::statement::Statement;
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::database::InDatabase;
+use beam_wire::message::notice::Noticed;
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep};
 use beam_wire::message::open::{Edit, EditsPiece, IDLE_MAX, Opened, StepReply, TransactionKey};
 use beam_wire::message::request::{BeginOptions, CommitOptions, UpdateOptions};
@@ -169,7 +170,8 @@ impl OpenTransaction {
             self.client.for_text(&statement.sparql)?;
             let update = statement.as_update(TransactionId::new(LogIndex(0), 0), None, false);
             let call = self.begin_step(Some(update.sparql), update.options).await?;
-            Ok(self.finish_step(call).await?.kept_in.map(|graph| Notice::KeptInNamedGraph { graph }))
+            let Noticed { reply, notice } = self.finish_step(call).await?;
+            Ok(Notice::of_update(notice, reply.kept_in))
         };
         self.step(Box::pin(updating)).await
     }
@@ -339,10 +341,11 @@ impl OpenTransaction {
         Ok(())
     }
 
-    async fn finish_step(&self, mut call: Step) -> Result<StepReply, ClientError> {
+    async fn finish_step(&self, mut call: Step) -> Result<Noticed<StepReply>, ClientError> {
         let finished = call.finish().await;
         let no_reply = || finished.err().unwrap_or(CallError::elsewhere(Code::Internal, "the step has no reply"));
-        call.next().await.and_then(|reply| reply.ok_or_else(no_reply)).map_err(|error| self.failure(error, "update"))
+        let reply = call.next_encoded().await.and_then(|reply| reply.ok_or_else(no_reply));
+        reply.and_then(|reply| Ok(Noticed::decode(&reply)?)).map_err(|error| self.failure(error, "update"))
     }
 
     async fn ask_home<C: Call>(&self, client: &Client, request: &C) -> Result<C::Reply, CallError> {

@@ -1,7 +1,8 @@
-//! What an update has done, and what its author should know about it.
+//! What an update has done, and what the author of a query or an update should know about it.
 
 use beam_wire::Term;
 use beam_wire::message::api::{Effect, Outcome};
+use beam_wire::message::notice::{Noticed, UNUSABLE_COUNT_MAX, UnusableGeometries};
 use beam_wire::message::request::UpdateReply;
 use std::fmt;
 
@@ -17,7 +18,7 @@ pub struct UpdateReport {
     pub notice: Option<Notice>,
 }
 
-/// A remark on an update that has succeeded. It is displayed as a sentence with a remedy.
+/// A remark on a query or an update that has succeeded. It is displayed as a sentence with a remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Notice {
@@ -27,6 +28,14 @@ pub enum Notice {
         /// One of the graphs that keep them. The caller may read it.
         graph: Term,
     },
+    /// A spatial function has met values that are no geometries, or that it cannot compare or measure. A FILTER has dropped their rows,
+    /// a BIND has left its variable unbound, or an aggregate has skipped them.
+    UnusableGeometries {
+        /// The number of different values. At most 100,000 are counted.
+        count: u64,
+        /// The beginning of one of them, and why it cannot be used, in one line.
+        example: String,
+    },
 }
 
 impl Notice {
@@ -34,26 +43,55 @@ impl Notice {
     pub fn code(&self) -> &'static str {
         match self {
             Notice::KeptInNamedGraph { .. } => "kept_in_named_graph",
+            Notice::UnusableGeometries { .. } => "unusable_geometries",
         }
+    }
+
+    /// The notice of an update. Dropped rows matter more than kept facts, which a later query shows.
+    pub(crate) fn of_update(unusable: Option<UnusableGeometries>, kept_in: Option<Term>) -> Option<Notice> {
+        unusable.map(Notice::of_unusable).or(kept_in.map(|graph| Notice::KeptInNamedGraph { graph }))
+    }
+
+    pub(crate) fn of_unusable(UnusableGeometries { count, example }: UnusableGeometries) -> Notice {
+        Notice::UnusableGeometries { count, example }
     }
 }
 
 impl fmt::Display for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Notice::KeptInNamedGraph { graph } = self;
-        match graph {
-            Term::Iri(iri) => write!(f, "Matching facts in <{iri}> were not deleted")?,
-            _ => f.write_str("Matching facts in a named graph were not deleted")?,
+        match self {
+            Notice::KeptInNamedGraph { graph } => {
+                match graph {
+                    Term::Iri(iri) => write!(f, "Matching facts in <{iri}> were not deleted")?,
+                    _ => f.write_str("Matching facts in a named graph were not deleted")?,
+                }
+                f.write_str(
+                    ": a DELETE without GRAPH changes only the stored default graph. \
+                     Write GRAPH ?g { ... } around its triples and its pattern, or use the option delete-from-all-graphs.",
+                )
+            }
+            Notice::UnusableGeometries { count: 1, example } => {
+                write!(f, "Rows may be missing, because a spatial function could not use 1 value. It is {example}.")
+            }
+            Notice::UnusableGeometries { count, example } => {
+                let least = if *count >= UNUSABLE_COUNT_MAX { "at least " } else { "" };
+                write!(
+                    f,
+                    "Rows may be missing, because a spatial function could not use {least}{count} values. One is {example}."
+                )
+            }
         }
-        f.write_str(
-            ": a DELETE without GRAPH changes only the stored default graph. \
-             Write GRAPH ?g { ... } around its triples and its pattern, or use the option delete-from-all-graphs.",
-        )
+    }
+}
+
+impl UpdateReport {
+    pub(crate) fn of(Noticed { reply, notice }: Noticed<UpdateReply>) -> UpdateReport {
+        UpdateReport { outcome: reply.outcome, effect: reply.effect, notice: Notice::of_update(notice, reply.kept_in) }
     }
 }
 
 impl From<UpdateReply> for UpdateReport {
-    fn from(UpdateReply { outcome, effect, kept_in }: UpdateReply) -> UpdateReport {
-        UpdateReport { outcome, effect, notice: kept_in.map(|graph| Notice::KeptInNamedGraph { graph }) }
+    fn from(reply: UpdateReply) -> UpdateReport {
+        UpdateReport::of(Noticed { reply, notice: None })
     }
 }

@@ -142,6 +142,7 @@ impl Statement {
             tenant,
             federates,
             bindings: self.bindings.clone().into_iter().collect(),
+            notices: true,
             ..QueryOptions::default()
         };
         ApiEvaluate { body: self.body(), position, options }
@@ -175,6 +176,7 @@ impl Statement {
             bindings: self.bindings.clone().into_iter().collect(),
             deletes_from_all_graphs: self.deletes_from_all_graphs,
             template_graphs: self.template_graphs.clone(),
+            notices: true,
             ..UpdateOptions::default()
         };
         ApiModify { sparql: self.sparql.clone(), id, options }

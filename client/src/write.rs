@@ -22,9 +22,10 @@ use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiCommitted, CommittedReply, Effect, Outcome, TransactReply};
 use beam_wire::message::database::InDatabase;
-use beam_wire::message::request::{ApiModify, TransactOptions, TransactRequest, UpdateReply};
+use beam_wire::message::notice::Noticed;
+use beam_wire::message::request::{ApiModify, TransactOptions, TransactRequest};
 use beam_wire::message::tagged::Encoded;
-use beam_wire::{Code, Epoch, Position, TransactionId, Version, codec};
+use beam_wire::{Code, Epoch, Position, TransactionId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
@@ -67,7 +68,7 @@ impl Client {
     }
 
     /// As [`Client::update_statement`], and also returns a [notice](crate::Notice) if the update has left facts in named graphs
-    /// that it seems to delete.
+    /// that it seems to delete, or has met geometries that it cannot use.
     ///
     /// # Errors
     /// As [`Client::update_statement`].
@@ -150,7 +151,7 @@ impl Client {
             }
             updated => updated?,
         };
-        let UpdateReport { outcome, effect, notice } = reply.into();
+        let UpdateReport { outcome, effect, notice } = reply;
         self.observe(outcome.version);
         if outcome.attempts > 0 {
             let version = match key {
@@ -188,12 +189,14 @@ impl Client {
     }
 
     /// Sends an update to api nodes until one answers.
-    pub(crate) async fn send_update(&self, request: &ApiModify, copies: &Copies) -> Result<UpdateReply, ClientError> {
+    pub(crate) async fn send_update(&self, request: &ApiModify, copies: &Copies) -> Result<UpdateReport, ClientError> {
         let client = self.for_text(&request.sparql)?.for_one_request();
         let (id, request) = (request.id, &self.with_database(Encoded::of(request))?);
         client
             .anywhere(Kind::ApiModify, Changes::Planned(id), |peer, deadline| {
-                let asking = async move { Ok(codec::decode(&peer.ask_encoded(request.clone(), deadline).await?)?) };
+                let asking = async move {
+                    Ok(UpdateReport::of(Noticed::decode(&peer.ask_encoded(request.clone(), deadline).await?)?))
+                };
                 Box::pin(copies.send(asking))
             })
             .await

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable, Sequence
 from functools import cache, partial, reduce
 from itertools import pairwise
+from pathlib import Path
 from random import Random
 from typing import Any
 from urllib.request import Request, urlopen
@@ -21,6 +22,7 @@ from random_shapes import (
     moved,
     on_grid,
     place,
+    pyproj,
     region,
     route,
     shapely,
@@ -33,6 +35,17 @@ PLAIN_UNITS = "<http://www.opengis.net/def/uom/OGC/1.0/unity>"
 
 # The share of the radius by which the manual lets a buffer be off.
 BUFFER_TOLERANCE = 0.005
+
+# How far a converted point may be from where PROJ has it.
+GRID_METRES_MAX = 2.0
+
+# PROJ has several shifts for the datums of these grids, and Beam has that of one area.
+ONE_SHIFT_AREAS = {
+    3003: (7.5, 44.0, 12.0, 46.5),
+    3004: (12.0, 40.0, 18.0, 46.5),
+    5514: (12.5, 49.0, 16.5, 50.8),
+    31468: (10.5, 50.3, 13.5, 54.5),
+}
 
 # Shapely rounds crossings, and then misjudges edges that overlap. On the grid times this number, all crossings are whole numbers.
 EXACT_SCALE = math.lcm(*range(1, 33))
@@ -87,8 +100,12 @@ def call(function: str, rows: Sequence[Row]) -> list[Any]:
     with urlopen(Request(os.environ["BEAM_URL"] + "/sparql", query.encode(), headers)) as response:
         terms = [binding.get("value") for binding in json.load(response)["results"]["bindings"]]
 
-    readers: dict[str, Callable[[str], Any]] = {"wktLiteral": shapely.from_wkt, "anyURI": str}
+    readers: dict[str, Callable[[str], Any]] = {"wktLiteral": without_system, "anyURI": str}
     return [found and readers.get(found["datatype"].split("#")[1], json.loads)(found["value"]) for found in terms]
+
+
+def without_system(text: str) -> Any:
+    return shapely.from_wkt(text.rpartition(">")[2])
 
 
 def check(function: str, rows: Sequence[Row], is_right: Callable[..., Any]) -> None:
@@ -305,6 +322,27 @@ def metric_buffers(random: Random, count: int) -> None:
             )
 
 
+def grids(random: Random) -> None:
+    """Converts places of each grid's area both ways, and compares with the conversion that PROJ chooses."""
+    table = Path(__file__).parents[2] / "node/geo/src/system/grids.txt"
+    codes = [int(line.split("|")[0]) for line in table.read_text().splitlines() if not line.startswith("#")]
+    for code in codes:
+        system = pyproj.CRS(code)
+        west, south, east, north = ONE_SHIFT_AREAS.get(code) or system.area_of_use.bounds
+        places = [shapely.Point(random.uniform(west, east), random.uniform(south, north)) for _ in range(10)]
+        transformer = pyproj.Transformer.from_crs("OGC:CRS84", system)
+        theirs = {place: shapely.Point(transformer.transform(place.x, place.y)) for place in places}
+
+        literals = [[f'"<EPSG:{code}> {point.wkt}"^^geo:wktLiteral', place] for place, point in theirs.items()]
+        check("metricDistance", literals, lambda metres, *_: metres < GRID_METRES_MAX)
+        units_max = GRID_METRES_MAX / (111_000 if system.is_geographic else system.axis_info[0].unit_conversion_factor)
+        check("transform", [[place, f"<EPSG:{code}>"] for place in places], partial(is_near, theirs, units_max))
+
+
+def is_near(theirs: dict[Any, Any], units_max: float, ours: Any, place: Any, _system: str) -> Any:
+    return ours.distance(theirs[place]) < units_max
+
+
 def run(random: Random) -> None:
     pairs: list[Row] = [[draw(random), draw(random)] for draw in [on_grid] * 100 + [anywhere] * 30]
     relations([pair for pair in pairs if not any(map(has_points_and_polygons, pair))])
@@ -317,6 +355,7 @@ def run(random: Random) -> None:
 
     measures(random, 60)
     metric_buffers(random, 24)
+    grids(random)
 
 
 def main() -> None:

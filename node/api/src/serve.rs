@@ -196,7 +196,7 @@ impl ApiRole {
                 Box::pin(async move {
                     let sender = Sender::of_update(&call.peer.identity, &call.request.options);
                     let outcome = database.updates.update(&call.request, &sender, origin).await?;
-                    call.reply(&outcome).await
+                    call.reply_encoded(&outcome.encode()).await
                 })
             })),
             Kind::ApiAddPrefixes => {
@@ -206,7 +206,7 @@ impl ApiRole {
                         // The text is this node's own, so it may write the settings for any writer.
                         let request = adding_prefixes(&call.request);
                         let sender = Sender::of_own_text(&call.peer.identity);
-                        call.reply(&database.updates.update(&request, &sender, origin).await?.into()).await
+                        call.reply(&database.updates.update(&request, &sender, origin).await?.reply.into()).await
                     })
                 }))
             }

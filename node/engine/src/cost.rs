@@ -274,20 +274,6 @@ impl Join {
         ranked.iter().find(is_look_up).map_or(best, |(look_up, _)| *look_up)
     }
 
-    /// The most promising step that is ready, apart from some.
-    pub fn choose_another(
-        &self,
-        cx: &Context<'_>,
-        pending: &Bits,
-        except: &Bits,
-        bound: &Bits,
-        rows: f64,
-    ) -> Option<usize> {
-        let observed = lock(&self.choices.observed);
-        let others = self.ready(cx, &observed, pending, bound, rows).filter(|(step, _)| !except.contains(*step));
-        others.min_by(by_promise).map(|(step, _)| step)
-    }
-
     /// Notes how many rows a step has returned.
     pub fn observe(&self, step: usize, bound: &Bits, input: usize, output: usize) {
         if (input as f64) < OBSERVED_MIN {

@@ -53,11 +53,6 @@ impl QueryError {
         matches!(self, QueryError::Syntax { .. } | QueryError::Invalid(_) | QueryError::Unsupported(_))
     }
 
-    /// Whether a function may have failed the query for the terms of a row.
-    pub(crate) fn is_refusal(&self) -> bool {
-        matches!(self, QueryError::Invalid(_) | QueryError::Limit(_))
-    }
-
     /// A triple term is nested deeper than facts and results allow.
     pub(super) fn too_deep() -> QueryError {
         QueryError::Invalid(format!("{}: refer to the inner triple by a reifier", beam_wire::term::TermError::Depth))

@@ -74,6 +74,7 @@ pub mod testing;
 mod tests;
 mod traversal;
 mod tuning;
+mod unusable;
 mod update;
 mod values;
 mod web;
@@ -107,6 +108,7 @@ pub use spill::ScratchSpace;
 pub use task::Task;
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
+pub use unusable::UnusableValues;
 pub use update::{BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Conflicts, Large, Reads, StreamedMap, plan_update};
 pub use update::{ChangesSoFar, Draft, Step, Unwritten, edit_reads};
 pub use values::{IdRange, IdRanges, ValueOrder, digest};
@@ -154,6 +156,8 @@ pub struct Limits {
     pub control: Control,
     /// The other servers that it may call.
     pub web: Option<std::sync::Arc<dyn Web>>,
+    /// Where it notes the values that its spatial functions cannot use; none if its caller takes no notice.
+    pub unusable: Option<UnusableValues>,
 }
 
 impl Default for Limits {
@@ -167,6 +171,7 @@ impl Default for Limits {
             entry_facts_max: None,
             conflicts: Conflicts::default(),
             web: None,
+            unusable: None,
             inference: None,
             spatial_relations: None,
             deadline: None,

@@ -201,4 +201,10 @@ impl Budget for Meter<'_> {
     fn shortcut_bytes(&self) -> usize {
         self.held.borrow().memory().max / SHORTCUT_ONE_IN
     }
+
+    fn note_unusable(&self, value: beam_functions::Unusable) {
+        if let Some(all) = &self.limits.unusable {
+            all.note(value);
+        }
+    }
 }

@@ -13,6 +13,7 @@ use crate::{Query, QueryError, Reads};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use beam_wire::message::api::Shape;
+use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{Operator, Wanted};
 use beam_wire::quic::REPLY_BYTES_MAX;
 use beam_wire::{Term, codec};
@@ -55,6 +56,8 @@ pub struct Summary {
     pub plan: Vec<Operator>,
     /// Empty unless [`Options::reads`] was given.
     pub reads: Reads,
+    /// The engine leaves this to the owner of [`Limits::unusable`](crate::Limits::unusable), who may have it from a view.
+    pub notice: Option<UnusableGeometries>,
 }
 
 /// Runs a query.
@@ -123,7 +126,7 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         if reads.is_widened() {
             cx.sizes().note_reached(Size::ReadPaths);
         }
-        out.emit(Event::End(Summary { facts: cx.facts.load(Relaxed), plan, reads })).await;
+        out.emit(Event::End(Summary { facts: cx.facts.load(Relaxed), plan, reads, notice: None })).await;
         Ok(())
     }))
 }

@@ -97,8 +97,6 @@ pub struct Join {
     pub releases: bool,
     /// One of its steps [is volatile](Step::is_volatile).
     pub is_volatile: bool,
-    /// One of its steps [may refuse](Step::may_refuse) a geometry.
-    pub may_refuse: bool,
     pub consumer: Consumer,
     /// It is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
     pub is_part: bool,

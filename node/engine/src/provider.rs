@@ -67,14 +67,24 @@ pub trait RowProvider: Send + Sync {
         None
     }
 
-    /// The provider itself, if further filters can narrow it.
-    fn spatial(&mut self) -> Option<&mut SpatialPattern> {
+    /// The provider itself, if it searches a spatial index.
+    fn spatial(&self) -> Option<&SpatialPattern> {
+        None
+    }
+
+    /// The same, so that further filters can narrow it.
+    fn spatial_mut(&mut self) -> Option<&mut SpatialPattern> {
         None
     }
 
     /// The patterns that it runs, for EXPLAIN.
     fn branches(&self) -> &[crate::plan::Join] {
         &[]
+    }
+
+    /// The patterns whose rows it returns, if a filter on those rows may narrow each of them.
+    fn alternatives_mut(&mut self) -> &mut [crate::plan::Join] {
+        &mut []
     }
 
     /// None if its rows are exact. Otherwise they are candidates, and only those count that pass this condition on its own variables.

@@ -27,6 +27,18 @@ pub trait Budget {
     fn shortcut_bytes(&self) -> usize {
         usize::MAX
     }
+
+    /// Learns of a value that a function cannot use. Its row gets an error of SPARQL, and the answer a notice.
+    fn note_unusable(&self, _: Unusable) {}
+}
+
+/// A value that a spatial function cannot use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unusable {
+    /// A hash of the value, by which it is counted once.
+    pub key: u64,
+    /// The reason, and the beginning of the value.
+    pub message: String,
 }
 
 /// A [`Budget`] has refused, and knows why.

@@ -140,12 +140,13 @@ impl Function {
             (_, Some(kind)) => Kernel::new(kind, constants, cx)?,
             (_, None) => None,
         };
-        Ok(Call { arguments: constants.len(), prepared, kernel })
+        Ok(Call { name: self.name, arguments: constants.len(), prepared, kernel })
     }
 }
 
 /// One use of a function in a query.
 pub struct Call {
+    name: Name,
     /// How many it was prepared for.
     arguments: usize,
     prepared: Prepared,
@@ -172,6 +173,11 @@ impl Call {
             Prepared::Collation(call) => call.evaluate(&arguments, cx),
             Prepared::Spatial(call) => call.evaluate_cells(&arguments, cx),
         }
+    }
+
+    /// The keyword or the IRI of its function.
+    pub fn name(&self) -> &'static str {
+        self.name.as_str()
     }
 
     /// The form that takes parsed geometries, for a function of GeoSPARQL.

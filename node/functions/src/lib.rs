@@ -21,10 +21,10 @@ mod table;
 mod tests;
 mod values;
 
-pub use budget::{Budget, Context, Error, Stopped, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited};
+pub use budget::{Budget, Context, Error, Stopped, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited, Unusable};
 pub use function::{Arguments, Call, Function, Name, Volatility};
 pub use kernel::{Kernel, Rewrite, Test};
-pub use library::spatial::{Reach, SpatialCall, constant_geometry, geometry_of};
+pub use library::spatial::{Lent, Reach, SpatialAggregate, SpatialCall, constant_geometry, geometry_of};
 pub use library::texts::language_matches;
 pub use regex::compare_matchers;
 pub use table::{all, by_iri, by_keyword, manual};

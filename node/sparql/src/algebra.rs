@@ -224,8 +224,8 @@ pub enum AggregateFunction {
     Sample,
     /// GROUP_CONCAT, with its separator.
     GroupConcat(String),
-    /// An IRI with DISTINCT before its argument.
-    Unknown(NamedNode),
+    /// An aggregate of GeoSPARQL, or any other IRI with DISTINCT before its argument.
+    Named(NamedNode),
 }
 
 /// A term for each row, or an error.

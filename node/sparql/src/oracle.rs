@@ -205,7 +205,7 @@ fn aggregate(aggregate: &Aggregate) -> theirs::AggregateExpression {
         AggregateFunction::GroupConcat(separator) => {
             Theirs::GroupConcat { separator: Some(separator.clone()).filter(|separator| separator != " ") }
         }
-        AggregateFunction::Unknown(iri) => Theirs::Custom(iri.clone()),
+        AggregateFunction::Named(iri) => Theirs::Custom(iri.clone()),
     };
     match &aggregate.argument {
         Some(argument) => theirs::AggregateExpression::FunctionCall { name, expr: expression(argument), distinct },

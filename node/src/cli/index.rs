@@ -7,8 +7,9 @@ use super::report::Report;
 use super::sparql::prefixes_of;
 use super::{Output, runtime};
 use anyhow::{Context, Result, ensure};
-use beam_client::{Analyzer, Client, IndexKind, IndexList, IndexStatus, Settings};
+use beam_client::{Analyzer, Client, IndexKind, IndexList, IndexStatus, Notice, Settings};
 use beam_wire::Position;
+use beam_wire::message::notice::UNUSABLE_COUNT_MAX;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use comfy_table::{Table, presets};
 use indicatif::HumanBytes;
@@ -136,16 +137,24 @@ async fn add(client: &Client, target: &Target, analyzer: Option<Analyzer>, no_wa
     let mut shown = None;
     loop {
         let list = client.indexes().await?;
-        let added = list.indexes.iter().filter(|index| Kind::of(index.kind) == target.kind);
-        let percent =
-            added.filter(|index| predicates.contains(&index.predicate)).filter_map(|index| index.percent).min();
+        let is_added =
+            |index: &IndexStatus| Kind::of(index.kind) == target.kind && predicates.contains(&index.predicate);
+        let percent = list.indexes.iter().filter(|index| is_added(index)).filter_map(|index| index.percent).min();
         if shown.replace(percent) != Some(percent) {
             eprintln!("{}", state(percent));
         }
         if no_wait || percent.is_none_or(|percent| percent == 100) {
             warn_of_unknown(&list);
+            let mut unusable = serde_json::Map::new();
+            for index in list.indexes.iter().filter(|index| is_added(index)) {
+                if let Some(objects) = Unusable::of(client, index).await? {
+                    objects.warn(&index.predicate);
+                    unusable.insert(index.predicate.clone(), json!(objects));
+                }
+            }
             target.report.document(json!({
                 "added": predicates, "kind": target.kind.name(), "analyzer": analyzer.map(Analyzer::name), "percent": percent,
+                "unusable": unusable,
             }));
             return Ok(());
         }
@@ -181,14 +190,16 @@ async fn list(client: &Client, output: Output) -> Result<()> {
     let list = client.indexes().await?;
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_header(["KIND", "PREDICATE", "ANALYZER", "STATE", "SIZE ON ALL VIEWS"]);
-    let mut documents = Vec::new();
-    for IndexStatus { kind, predicate, percent, bytes, .. } in &list.indexes {
+    let (mut documents, mut warnings) = (Vec::new(), Vec::new());
+    for index @ IndexStatus { kind, predicate, percent, bytes, .. } in &list.indexes {
+        let unusable = Unusable::of(client, index).await?;
         let analyzer = if let IndexKind::Text(analyzer) = kind { Some(analyzer.name()) } else { None };
         let kind = Kind::of(*kind).name();
         table.add_row([kind, predicate, analyzer.unwrap_or("-"), &state(*percent), &HumanBytes(*bytes).to_string()]);
         documents.push(json!({
-            "kind": kind, "predicate": predicate, "analyzer": analyzer, "percent": percent, "bytes": bytes,
+            "kind": kind, "predicate": predicate, "analyzer": analyzer, "percent": percent, "bytes": bytes, "unusable": unusable,
         }));
+        warnings.extend(unusable.map(|objects| (predicate, objects)));
     }
 
     match output {
@@ -199,8 +210,38 @@ async fn list(client: &Client, output: Output) -> Result<()> {
         ),
         Output::Table => println!("{table}"),
     }
+    warnings.iter().for_each(|(predicate, objects)| objects.warn(predicate));
     warn_of_unknown(&list);
     Ok(())
+}
+
+/// The objects of a spatial index that no window in degrees can find.
+#[derive(serde::Serialize)]
+struct Unusable {
+    count: u64,
+    example: Option<String>,
+}
+
+impl Unusable {
+    /// None for a text index, and for one that is not ready, because counting would scan its predicate.
+    async fn of(client: &Client, index: &IndexStatus) -> Result<Option<Unusable>> {
+        if index.kind != IndexKind::Spatial || index.percent != Some(100) {
+            return Ok(None);
+        }
+        Ok(Some(match client.unusable_geometries(&index.predicate).await? {
+            Some(Notice::UnusableGeometries { count, example }) => Unusable { count, example: Some(example) },
+            _ => Unusable { count: 0, example: None },
+        }))
+    }
+
+    fn warn(&self, predicate: &str) {
+        let Unusable { count, example: Some(example) } = self else { return };
+        let least = if *count >= UNUSABLE_COUNT_MAX { "at least " } else { "" };
+        let (objects, which) = if *count == 1 { ("object", "It") } else { ("objects", "One") };
+        note(format_args!(
+            "warning: the spatial index of <{predicate}> cannot place {least}{count} {objects} on the earth. {which} is {example}"
+        ));
+    }
 }
 
 /// The IRIs of names, by the prefixes of the database and the usual ones.

@@ -1,6 +1,7 @@
 //! `beam query`: runs a SPARQL query, and prints its result to stdout.
 
 use super::database::DatabaseConnection;
+use super::logging::note;
 use super::remote::{self, Gateway, Target};
 use super::sparql::Visible;
 use super::sparql::bind::Bindings;
@@ -148,7 +149,8 @@ async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<(
         return write_plan(&remote::plan(gateway, request).await?, args.analyze, args.format, written.prefixes());
     }
 
-    let url = args.bindings.in_url(gateway.url_to_read("sparql", args.visible, &[("at", &args.at)]))?;
+    let url =
+        args.bindings.in_url(gateway.url_to_read("sparql", args.visible, &[("at", &args.at), ("notice", "true")]))?;
     let response = gateway.read(gateway.query_for_result(url, written.complete())).await?;
     let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
     if let Some((version, time)) = header("beam-version").zip(header("beam-time")) {
@@ -225,6 +227,9 @@ pub trait Results {
 
     /// The next row or triple; none at the end of a complete result.
     async fn next(&mut self) -> Result<Option<Row>>;
+
+    /// Why rows may be missing. It is known after the last row.
+    fn notice(&self) -> Option<String>;
 }
 
 impl Results for Answer {
@@ -234,6 +239,10 @@ impl Results for Answer {
 
     async fn next(&mut self) -> Result<Option<Row>> {
         Ok(Answer::next(self).await?)
+    }
+
+    fn notice(&self) -> Option<String> {
+        Answer::notice(self).map(ToString::to_string)
     }
 }
 
@@ -304,6 +313,9 @@ pub async fn print(answer: &mut impl Results, format: Option<Format>, prefixes: 
     // The summary comes after the last row.
     while next().await?.is_some() {}
     out.flush()?;
+    if let Some(notice) = answer.notice() {
+        note(format_args!("notice: {notice}"));
+    }
     Ok(if is_empty { Found::Nothing } else { Found::Something })
 }
 

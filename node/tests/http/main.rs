@@ -16,6 +16,7 @@ mod history;
 mod manual;
 mod mcp;
 mod nodes;
+mod notices;
 mod other_store;
 mod page;
 mod patch;

@@ -1,4 +1,4 @@
-//! WKT, GeoJSON and relations. An input is one or two literals, with a `|` between them.
+//! WKT, GeoJSON, GML and relations. An input is one or two literals, with a `|` between them.
 
 #![no_main]
 
@@ -28,14 +28,15 @@ libfuzzer_sys::fuzz_target!(|bytes: &[u8]| LIMITS.check(|| {
     }
 }));
 
-/// Reads a literal in either format, and checks that it survives being written in both.
+/// Reads a literal in any format, and checks that it survives being written in each.
 fn read(text: &str, query: &Query) -> Result<Geometry> {
     let read_as = |format: Format| Geometry::read(text, format.datatype(), query);
-    let geometry = read_as(Format::Wkt).or_else(|_| read_as(Format::GeoJson))?;
-    for format in [Format::Wkt, Format::GeoJson] {
+    let geometry = read_as(Format::Wkt).or_else(|_| read_as(Format::GeoJson)).or_else(|_| read_as(Format::Gml))?;
+    for format in [Format::Wkt, Format::GeoJson, Format::Gml] {
         if let Ok(written) = geometry.write(format, query) {
             let again = Geometry::read(&written, format.datatype(), &Unlimited).expect("written text can be read");
-            assert_eq!(again.shape(), geometry.shape());
+            let expected = if format == Format::GeoJson { geometry.in_degrees(&Unlimited)? } else { &geometry };
+            assert_eq!(again.shape(), expected.shape());
         }
     }
     Ok(geometry)

@@ -42,6 +42,8 @@ pub mod log;
 pub mod metrics;
 pub mod node;
 #[doc(hidden)]
+pub mod notice;
+#[doc(hidden)]
 pub mod open;
 pub mod options;
 pub mod ownership;

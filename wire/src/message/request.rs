@@ -120,6 +120,8 @@ options! {
         8 required bindings: Vec<(String, Term)>,
         /// The query reads this open transaction, with its changes, and ignores its own position.
         9 required open: Option<Opened>,
+        /// A [notice](super::notice) may follow the summary.
+        10 ignorable notices: bool,
     }
 }
 
@@ -196,6 +198,8 @@ options! {
         13 required template_graphs: TemplateGraphs,
         /// A step of an open transaction fails if the shapes refuse the changes so far.
         14 ignorable validates: bool,
+        /// A [notice](super::notice) may follow the reply.
+        15 ignorable notices: bool,
     }
 }
 

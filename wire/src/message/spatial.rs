@@ -34,16 +34,24 @@ pub struct WindowSearch {
     pub wanted: WindowResult,
 }
 
-/// A part of a reference system. A window has the geometries whose boxes meet one of its own, all those of other systems, and all that
-/// would fail a query.
+/// A part of a reference system. A window has the geometries whose boxes meet one of its own. A view may propose more.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
-    /// A hash of the reference system; 0 for longitudes and latitudes.
+    /// A hash of the reference system; 0 for longitudes and latitudes, and so for all geometries that have a place on the earth.
     pub system: u64,
     /// At most [`BOXES_MAX`] boxes: the bits of four floats, which are the least x and y, and the greatest.
     pub boxes: Vec<[u32; 4]>,
-    /// Whether the window also has the objects without a box: empty geometries, and terms that are no valid geometries.
+    /// Whether the window also has the objects without a box in its system: empty geometries, terms that are no geometries, and the
+    /// geometries of other systems.
     pub has_boxless: bool,
+}
+
+impl Window {
+    /// Whether it has the geometries of other systems. Release 0.2.0 has hashes of 64 bits, and expects a grid in its own coordinates.
+    #[doc(hidden)]
+    pub fn has_other_systems(&self) -> bool {
+        self.has_boxless || self.system > u32::MAX.into()
+    }
 }
 
 /// What a search returns for each window.

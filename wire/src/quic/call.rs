@@ -51,6 +51,12 @@ impl<C: Call> Caller<C> {
         self.replies.next().await
     }
 
+    /// As [`Caller::next`], without decoding the reply.
+    #[doc(hidden)]
+    pub async fn next_encoded(&mut self) -> Result<Option<bytes::Bytes>, CallError> {
+        self.replies.replies.receive().await
+    }
+
     /// The bytes of further replies that have been read. While they grow, the peer is alive, however long a reply takes.
     #[doc(hidden)]
     pub fn pending_bytes(&self) -> usize {

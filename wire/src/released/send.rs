@@ -61,11 +61,11 @@ pub(crate) fn to_supported(mut request: Encoded, peer: &Support) -> Result<Trans
     Ok(Translated { request, replies: None })
 }
 
-/// Whether the calls of version 0.1.0 can express an option.
+/// Whether the calls of version 0.1.0 can express an option, or do without it, as without notices.
 fn has_released_field(kind: Kind, tag: u16) -> bool {
     match kind {
-        Kind::ApiEvaluate | Kind::ApiPlan | Kind::ViewEvaluate => tag <= 7,
-        Kind::ApiModify => tag <= 10,
+        Kind::ApiEvaluate | Kind::ApiPlan | Kind::ViewEvaluate => tag <= 7 || tag == 10,
+        Kind::ApiModify => tag <= 10 || tag == 15,
         _ => tag != DATABASE_TAG,
     }
 }
@@ -160,6 +160,7 @@ fn query_with(ApiEvaluate { body, position, options }: ApiEvaluate) -> Result<Ap
         in_transaction,
         bindings: _,
         open: _,
+        notices: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let options = RequestOptions { union_default_graph, protects_settings: false, tenant, federates, infer, purpose };
@@ -177,6 +178,7 @@ fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvalua
         in_transaction: _,
         bindings: _,
         open: _,
+        notices: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let query = ViewQuery { at, sparql, base_iri, scope, wanted, repeatable };
@@ -223,6 +225,7 @@ fn update(ApiModify { sparql, id, options }: ApiModify, peer: &Support) -> Trans
         deletes_from_all_graphs: _,
         template_graphs: _,
         validates: _,
+        notices: _,
     } = options;
     let options =
         RequestOptions { union_default_graph, protects_settings, tenant, federates, infer, purpose: Purpose::Answer };

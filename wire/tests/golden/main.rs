@@ -202,6 +202,7 @@ fn every_type_of_a_message_has_golden_bytes() {
         "Record",
         "Action",
         "Withheld",
+        "Noticed",
     ];
     let mut missing = Vec::new();
     for source in message_sources() {

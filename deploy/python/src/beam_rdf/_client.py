@@ -162,7 +162,7 @@ class Client:
         )
 
         def read_with_notice(response: Response) -> T:
-            _notice.warn(response)
+            _notice.warn_of_query(response)
             return read(response)
 
         with statement.expansion.locating_errors():

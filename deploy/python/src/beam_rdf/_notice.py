@@ -2,16 +2,25 @@
 
 from __future__ import annotations
 
+from . import _warnings
 from ._failover import LOG
 from ._gateway import Response
 
+_UNUSABLE = "unusable_geometries"
 _MESSAGES = {
     "kept_in_named_graph": (
         "Matching facts in a named graph were not deleted: a DELETE without GRAPH changes only the stored default graph. "
         "Write GRAPH ?g { ... } around its triples and its pattern, or use the option delete-from-all-graphs."
     ),
     "language_case": "LANG returns tags in lower case, so a comparison with capitals is never true. Use LANGMATCHES.",
+    _UNUSABLE: "Rows may be missing, because a spatial function could not use some values. A query shows one of them.",
 }
+
+
+def warn_of_query(response: Response) -> None:
+    """Logs the notice in the header of a result, unless its body has that."""
+    if response.headers.get("Beam-Notice") != _UNUSABLE:
+        warn(response)
 
 
 def warn(response: Response, message: str | None = None) -> str | None:
@@ -19,6 +28,8 @@ def warn(response: Response, message: str | None = None) -> str | None:
     code = response.headers.get("Beam-Notice")
     if message is None and code is not None:
         message = _MESSAGES.get(code, f"The gateway has answered with the notice {code}.")
-    if message is not None:
+    if message is not None and code == _UNUSABLE:
+        _warnings.warn(message)
+    elif message is not None:
         LOG.warning("%s", message)
     return message

@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Literal, get_args
 
-from . import _terms, _version
+from . import _terms, _version, _warnings
 from ._errors import IncompleteResultError, ProtocolError
 from ._failover import cut_off
 from ._gateway import Broken, Response
@@ -28,6 +28,8 @@ ACCEPT = f"{_TABLE}, {_TRIPLES}"
 
 _TRIPLE_VARIABLES = ("subject", "predicate", "object")
 _TRIPLE_LINE = re.compile(rb"^([^ ]+) ([^ ]+) (.*) \.$", re.MULTILINE)
+# The last line of a result may say why rows are missing.
+_NOTICE = b"# notice: "
 # Most results repeat a few terms very often.
 _CACHED_TERMS = 4096
 
@@ -64,6 +66,8 @@ class Result:
         """The names of the columns, without `?`."""
         self.version = version
         """The version that was read. A query in a transaction may have none."""
+        self.notice: str | None = None
+        """Why rows may be missing. It was also given as a `BeamWarning`."""
         self._lines = lines
         self._answer = answer
 
@@ -134,9 +138,33 @@ def _require(extra: str, *packages: str) -> None:
 def read(response: Response) -> Result:
     """Reads a whole response."""
     is_graph = _is_graph(response)
+    body = response.read()
+    last_line = body.rfind(b"\n", 0, -1) + 1
+    if not body.startswith(_NOTICE, last_line):
+        return _result_of(response, body, is_graph)
+
+    result = _result_of(response, body[:last_line], is_graph)
+    result.notice = _warn_of(body[last_line:])
+    return result
+
+
+def _warn_of(line: bytes) -> str:
+    notice = line[len(_NOTICE) :].decode().strip()
+    _warnings.warn(notice)
+    return notice
+
+
+def _without_notice(lines: Iterable[bytes]) -> Iterator[bytes]:
+    for line in lines:
+        if line.startswith(_NOTICE):
+            _warn_of(line)
+        else:
+            yield line
+
+
+def _result_of(response: Response, body: bytes, is_graph: bool) -> Result:
     named_version = response.headers["Beam-Version"]
     version = _version.parse(named_version) if named_version else None
-    body = response.read()
 
     if not is_graph and body.strip() in (b"true", b"false"):
         return Result(["answer"], body.strip() + b"\n", version, answer=body.strip() == b"true")
@@ -152,7 +180,7 @@ def read(response: Response) -> Result:
 def stream(response: Response) -> Generator[Row, None, None]:
     """Yields the rows of a response as they arrive."""
     try:
-        lines = response.lines()
+        lines = _without_notice(response.lines())
         if _is_graph(response):
             yield from _rows(_TRIPLE_VARIABLES, map(_as_table, lines), _value)
             return

@@ -105,6 +105,8 @@ class Statement:
         fields = [(self.operation, self.expansion.text)]
         fields += [(name, value) for name, values in options.fields.items() for value in values]
         fields += [(f"${name}", term) for name, term in self.terms.items()]
+        if self.operation == "query":
+            fields.append(("notice", "true"))
         if options.timeout is not None:
             fields.append(("timeout", f"{options.timeout:f}"))
         return Body.of("application/x-www-form-urlencoded", urlencode(fields).encode())

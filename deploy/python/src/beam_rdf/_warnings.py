@@ -1,4 +1,4 @@
-"""Warnings about arguments that are probably mistakes."""
+"""Warnings about arguments that are probably mistakes, and about rows that are missing."""
 
 from __future__ import annotations
 

@@ -60,6 +60,6 @@ impl Transactions {
         let stepping = transaction.step(input, options, sender, &origin);
         let reply = stepping.await.map_err(|error| transaction.database.with_name(error))?;
         drop(transaction);
-        call.reply(&reply).await
+        call.reply_encoded(&reply.encode()).await
     }
 }

@@ -8,11 +8,13 @@
 use super::Transaction;
 use crate::update::{Planner, SearchAt, Searched, refusal};
 use crate::write::{Collected, Parts, Sender};
+use beam_engine::UnusableValues;
 use beam_engine::{ChangesSoFar, Draft, Held, Memory, Step, edit_reads};
 use beam_fanout::exposure::Origin;
 use beam_fanout::lookup::Lookups;
 use beam_wire::command::JOINED_BYTES_MAX;
 use beam_wire::fact::GraphPattern;
+use beam_wire::message::notice::{Noticed, UnusableGeometries};
 use beam_wire::message::open::{ApiStep, Edit, StepReply, not_open};
 use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::quic::Handle;
@@ -48,6 +50,8 @@ pub(super) struct Progress {
     pub has_updates: bool,
     /// A named graph that keeps facts which the last update seems to delete.
     kept_in: Option<Term>,
+    /// The values that the last update could not use.
+    unusable: Option<UnusableGeometries>,
 }
 
 /// The changes that have left for the log.
@@ -103,7 +107,7 @@ impl Transaction {
         options: UpdateOptions,
         mut sender: Sender,
         origin: &Origin,
-    ) -> Result<StepReply, CallError> {
+    ) -> Result<Noticed<StepReply>, CallError> {
         let mut slot = self.progress.lock().await;
         let mut progress = slot.take().ok_or_else(not_open)?;
         if let Some(earlier) = &progress.writer {
@@ -123,10 +127,10 @@ impl Transaction {
         if writer.options.validates {
             Box::pin(self.validate(&mut progress, &writer, origin)).await?;
         }
-        let kept_in = progress.kept_in.take();
+        let (kept_in, notice) = (progress.kept_in.take(), progress.unusable.take());
         self.memory_bytes.store(progress.draft.bytes(), Relaxed);
         *slot = Some(progress);
-        Ok(StepReply { kept_in })
+        Ok(Noticed { reply: StepReply { kept_in }, notice })
     }
 
     /// Fails as the commit would if the shapes refuse the changes. Only the commit can judge those that have left for the log.
@@ -202,12 +206,15 @@ impl Transaction {
 
             let Planner { source, mut limits, _admitted } = self.planner(at, writer, origin).await?;
             exposure.set_evaluating(true);
-            limits.web = web;
+            let unusable = request.options.notices.then(UnusableValues::default);
+            (limits.web, limits.unusable) = (web, unusable.clone());
             let source = Lookups { exposure: Some(exposure), ..source };
             let limits = choices.apply(settings, limits);
             let rights = &limits.rights.clone();
             let draft = std::mem::take(&mut progress.draft);
             progress.draft = draft.step(Step::Update(&update), &source, limits, &updates.env).await.map_err(refusal)?;
+
+            progress.unusable = unusable.as_ref().and_then(UnusableValues::notice);
 
             let is_union = request.options.union_default_graph.or(choices.need_settings().then_some(settings.is_union));
             progress.kept_in = None;

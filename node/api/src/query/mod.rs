@@ -14,7 +14,7 @@ use crate::version::Versions;
 use crate::write::FormatInForce;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Options, Remote, Source};
-use beam_engine::{QueryError, Reads, Rights, Task};
+use beam_engine::{QueryError, Reads, Rights, Task, UnusableValues};
 use beam_fanout::Tally;
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
@@ -22,6 +22,7 @@ use beam_quarantine::{Work, in_database, request_text};
 use beam_wire::env::Env;
 use beam_wire::message::api::QueryReply;
 use beam_wire::message::contain::QueryText;
+use beam_wire::message::notice::Noticed;
 use beam_wire::message::query::{ApiQueries, QueryPlan, Wanted};
 use beam_wire::message::request::{ApiEvaluate, ApiPlan, QueryBody, QueryOptions, ViewEvaluate};
 use beam_wire::quic::Handle;
@@ -95,7 +96,8 @@ impl Queries {
                             let coarse = summary.reads.coarsened().hashes_for(conflicts);
                             call.reply(&QueryReply::Reads { fine, coarse }).await?;
                         }
-                        call.reply(&QueryReply::Summary { facts_fetched: summary.facts, requests, hedges }).await?;
+                        let reply = QueryReply::Summary { facts_fetched: summary.facts, requests, hedges };
+                        call.reply_encoded(&Noticed { reply, notice: summary.notice }.encode()).await?;
                     }
                 }
             }
@@ -179,6 +181,7 @@ impl Queries {
             let Asked { body, position, mut options, wanted, open } = asked;
             let reads = options.in_transaction || open.is_some();
             let mut limits = self.sources.limits_of(&options.scope, options.tenant.as_ref(), exposure, deadline)?;
+            limits.unusable = (options.notices && !is_whole).then(UnusableValues::default);
             let parsed = if is_whole { None } else { Some(Task::prepare(&body, &options, &limits, &self.env).await?) };
 
             // The version comes first: calls that wait for the log hold no slot.
@@ -235,9 +238,11 @@ impl Queries {
                 self.env.timeout_at(deadline, events.try_next()).await.map_err(|_| QueryError::Deadline)??;
             // A query such as `ASK {}` has asked no view.
             self.sources.confirm(at, deadline).await?;
-            while let Some(event) = next {
-                if let Event::Head(_) = event {
-                    admitted.evaluated(CHUNKS_HELD);
+            while let Some(mut event) = next {
+                match (&mut event, &limits.unusable) {
+                    (Event::Head(_), _) => admitted.evaluated(CHUNKS_HELD),
+                    (Event::End(summary), Some(unusable)) => summary.notice = unusable.notice(),
+                    _ => {}
                 }
                 out.emit((event, at, [source.tally.requests() as u32, source.tally.hedges() as u32])).await;
                 let in_time =

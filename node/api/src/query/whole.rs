@@ -12,6 +12,7 @@ use beam_fanout::{Fanout, Question, Tally, Topic, is_final};
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
+use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{ResultChunk, ViewNext};
 use beam_wire::message::request::ViewEvaluate;
 use beam_wire::{CallError, Code, Name, Range, Space, Term, codec, released};
@@ -59,6 +60,7 @@ impl Queries {
                 (Whole { query, exposure }, Returned::new(memory), false, 0);
             loop {
                 let mut chunks = self.chunks(&query, deadline, tally).await?;
+                let mut notice = None;
                 let error = loop {
                     match chunks.next().await {
                         Ok(ResultChunk::Head(shape)) if !has_head => {
@@ -66,6 +68,10 @@ impl Queries {
                             out.emit(Event::Head(shape)).await;
                         }
                         Ok(ResultChunk::Rows(rows)) => {
+                            if let Some(sent) = UnusableGeometries::in_rows(&rows)? {
+                                notice = Some(sent);
+                                continue;
+                            }
                             for rows in returned.pass(rows)? {
                                 restarts = 0;
                                 out.emit(Event::Rows(rows)).await;
@@ -74,7 +80,7 @@ impl Queries {
                         Ok(ResultChunk::End { facts, mut plan }) => {
                             returned.end()?;
                             plan.iter_mut().take(1).for_each(|root| root.traffic = tally.take_traffic());
-                            out.emit(Event::End(Summary { facts, plan, ..Summary::default() })).await;
+                            out.emit(Event::End(Summary { facts, plan, notice, ..Summary::default() })).await;
                             return Ok(());
                         }
                         Ok(ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. }) => {}

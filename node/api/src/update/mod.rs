@@ -32,6 +32,7 @@ use beam_wire::env::Env;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::{Effect, Outcome};
 use beam_wire::message::condition::Condition;
+use beam_wire::message::notice::{Noticed, UnusableGeometries};
 use beam_wire::message::request::{ApiModify, UpdateOptions, UpdateReply};
 use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
@@ -87,7 +88,7 @@ impl Updates {
         request: &ApiModify,
         sender: &Sender,
         origin: Origin,
-    ) -> Result<UpdateReply, CallError> {
+    ) -> Result<Noticed<UpdateReply>, CallError> {
         let deadline = origin.deadline;
         let exposure = &*self.expose(request, origin).await?;
         let asked = Asked { request, sender, has_crossed_epochs: false, web: None, exposure, deadline };
@@ -147,7 +148,7 @@ impl Updates {
         Ok((update, Some(web)))
     }
 
-    async fn change(&self, asked: Asked<'_>) -> Result<UpdateReply, CallError> {
+    async fn change(&self, asked: Asked<'_>) -> Result<Noticed<UpdateReply>, CallError> {
         let Asked { request, sender, exposure, deadline, .. } = asked;
         let UpdateOptions { counted, condition, .. } = &request.options;
         let (update, web) = self.parse(request, exposure, deadline).await?;
@@ -162,13 +163,14 @@ impl Updates {
             guess: None,
             counts: None,
             notice: Notice::None,
+            unusable: None,
         };
         let written = self.writes.commit(&mut route, order).await?;
 
         let effect = if *counted { Box::pin(route.effect(&written)).await } else { None };
         let outcome = Outcome { version: written.version, attempts: written.plans };
         let kept_in = self.finish_notice(route.notice, &update, &request.options, &written, deadline).await;
-        Ok(UpdateReply { outcome, effect, kept_in })
+        Ok(Noticed { reply: UpdateReply { outcome, effect, kept_in }, notice: route.unusable })
     }
 
     /// How many facts the update has changed when it was committed at a version. None if they can't be counted any more.
@@ -214,8 +216,9 @@ struct Updating<'a> {
     /// The version of the last plan, if it was a guess or clears graphs: later writes may then change the counts.
     guess: Option<Version>,
     counts: Option<Box<Counts>>,
-    /// The notice of the last plan.
+    /// The notices of the last plan.
     notice: Notice,
+    unusable: Option<UnusableGeometries>,
 }
 
 impl Route for Updating<'_> {
@@ -232,6 +235,7 @@ impl Route for Updating<'_> {
             self.guess = (is_guess || matches!(planned.facts, Facts::Large(..))).then_some(read);
             self.counts = planned.counts;
             self.notice = planned.notice;
+            self.unusable = planned.unusable;
             Ok(match planned.facts {
                 Facts::None => Plan::Nothing(read),
                 Facts::Entry(write) => Plan::Write(write),

@@ -5,7 +5,7 @@ use super::unwritten::end_of_step;
 use super::{Asked, Updates, count, invalid_term};
 use crate::admit::Admitted;
 use crate::write::{PlannedWrite, Privilege, Sender};
-use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, Update, plan_update};
+use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, UnusableValues, Update, plan_update};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Bulk};
@@ -14,6 +14,7 @@ use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::Effect;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::request::{ApiModify, UpdateOptions};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::settings::QuerySettings;
@@ -48,6 +49,7 @@ pub(super) struct Planned {
     pub facts: Facts,
     pub counts: Option<Box<Counts>>,
     pub notice: Notice,
+    pub unusable: Option<UnusableGeometries>,
 }
 
 pub(crate) enum Facts {
@@ -138,7 +140,8 @@ impl Updates {
         let Planner { source, limits, _admitted } =
             self.planner(read, options, sender, exposure.control(), deadline).await?;
         exposure.set_evaluating(true);
-        let limits = Limits { web: asked.web.cloned(), ..limits };
+        let limits =
+            Limits { web: asked.web.cloned(), unusable: options.notices.then(UnusableValues::default), ..limits };
         let planned_by = limits.deadline.unwrap_or(deadline);
         let takes_bulks = limits.entry_facts_max.is_some();
         let source = Lookups { exposure: Some(exposure), ..source };
@@ -159,12 +162,15 @@ impl Updates {
             false => Notice::None,
         };
 
+        let unusable = limits.unusable.as_ref().and_then(UnusableValues::notice);
+
         let check = || has_no_effect(&changes, &source).boxed();
         if condition.is_none() && asked.before_writing(&self.env, planned_by, check()).await? {
-            return Ok(Planned { facts: Facts::None, counts: None, notice });
+            return Ok(Planned { facts: Facts::None, counts: None, notice, unusable });
         }
         let counts = if *counted { Box::pin(self.counts(&changes, &source, &limits)).await? } else { None };
-        Ok(Planned { facts: Facts::of(changes, request.id, condition.as_ref(), read, takes_bulks)?, counts, notice })
+        let facts = Facts::of(changes, request.id, condition.as_ref(), read, takes_bulks)?;
+        Ok(Planned { facts, counts, notice, unusable })
     }
 
     /// Waits for a slot in which to plan changes at a version.

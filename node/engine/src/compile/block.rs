@@ -237,7 +237,6 @@ impl Compiler<'_> {
             number: self.number(),
             mentions,
             is_volatile: steps.iter().any(Step::is_volatile),
-            may_refuse: steps.iter().any(Step::may_refuse),
             steps,
             releases: false,
             consumer: Consumer::Any,

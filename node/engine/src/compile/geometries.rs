@@ -18,9 +18,8 @@ impl Compiler<'_> {
         function: &'static Function,
         arguments: &[E],
     ) -> Result<Code> {
-        // A view lacks most literals of its subjects, and might refuse a row that the rest of the query drops.
+        // A view lacks most literals of its subjects, and a fragment has no way to return a notice.
         uses.is_local = true;
-        uses.may_refuse = true;
         uses.follows_look_ups = !self.spatial_predicates.is_empty();
         self.meter.take(size_of::<SpatialCode>())?;
 
@@ -34,7 +33,7 @@ impl Compiler<'_> {
         let call = self.prepare(function, &constants)?;
         for geometry in &geometries {
             if let (GeometryCode::Given(Anchor::Constant(geometry)), Some(call)) = (geometry, call.spatial()) {
-                call.check_constant(geometry).map_err(|error| self.failure(error))?;
+                call.check_constant(geometry, self.meter).map_err(|error| self.failure(error))?;
             }
         }
         let reach = function.reach(&constants[first.len()..]);

@@ -136,7 +136,8 @@ impl Compiler<'_> {
         let is_in_star = |own: &Triple| triples(&block.steps).any(|outer| outer.slots[0] == own.slots[0]);
         let branches = || inner.steps.iter().flat_map(few_branches);
         let mut all = triples(&inner.steps).chain(branches().flat_map(|branch| triples(&branch.steps)));
-        if self.cx.site.combines_patterns() && all.all(is_in_star) {
+        let searches = |step: &Step| matches!(&step.action, Action::Provider(provider) if provider.spatial().is_some());
+        if self.cx.site.combines_patterns() && all.all(is_in_star) && !inner.steps.iter().any(searches) {
             return Ok(());
         }
         let mut patterns = self.patterns_and_tables(&inner.steps)?;
@@ -173,6 +174,11 @@ impl Compiler<'_> {
             {
                 self.meter.take(rows.bytes())?;
                 copy.append(self.values(rows.clone()));
+            } else if let Action::Provider(provider) = &step.action
+                && let Some(pattern) = provider.spatial()
+            {
+                self.pay_for_graphs(&pattern.triple.graphs)?;
+                self.add(&mut copy, Action::Provider(Box::new(pattern.standalone())), pattern.triple.vars());
             }
         }
         Ok(copy)

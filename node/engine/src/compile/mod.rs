@@ -13,6 +13,7 @@ mod geometries;
 mod hints;
 mod inferred;
 mod modifiers;
+mod nearness;
 mod partitioned;
 mod partitioning;
 mod parts;
@@ -22,6 +23,7 @@ mod preceding;
 pub mod prepared;
 mod providers;
 mod relations;
+mod required;
 mod spatial;
 mod vocabulary;
 

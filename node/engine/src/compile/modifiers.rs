@@ -10,7 +10,7 @@ use crate::bits::Bits;
 use crate::expression::{Code, FilterText};
 use crate::plan::{Aggregation, Consumer, Function, Group, Modifier, Node, Partial, Sort};
 use crate::rewrite::{Optimization, instead_of_function};
-use beam_functions::Aggregate;
+use beam_functions::{Aggregate, SpatialAggregate};
 use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
 use beam_wire::mutant::{Mutant, is_mutated};
 use oxrdf::Variable;
@@ -226,10 +226,13 @@ fn function(name: &AggregateFunction) -> Result<Function> {
         AggregateFunction::Min => Aggregate::Min,
         AggregateFunction::Max => Aggregate::Max,
         AggregateFunction::GroupConcat(separator) => Aggregate::GroupConcat(separator.clone()),
-        AggregateFunction::Unknown(iri) => {
-            let served = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE and GROUP_CONCAT";
-            let reason = instead_of_function(iri.as_str()).unwrap_or(served);
-            return Err(QueryError::Unsupported(format!("unknown aggregate <{:.200}>: {reason}", iri.as_str())));
+        AggregateFunction::Named(iri) => {
+            Aggregate::Spatial(SpatialAggregate::named(iri.as_str()).ok_or_else(|| unknown_aggregate(iri.as_str()))?)
         }
     }))
+}
+
+fn unknown_aggregate(iri: &str) -> QueryError {
+    let served = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE, GROUP_CONCAT and those of GeoSPARQL";
+    QueryError::Unsupported(format!("unknown aggregate <{iri:.200}>: {}", instead_of_function(iri).unwrap_or(served)))
 }

@@ -178,7 +178,7 @@ fn exists_of(condition: &Expression) -> Option<(&'static str, &Pattern)> {
 
 /// Whether a view computes an aggregate as an api node would.
 pub fn can_aggregate(aggregate: &Aggregate) -> bool {
-    !matches!(aggregate.function, AggregateFunction::Unknown(_)) && aggregate.argument.iter().all(can_evaluate)
+    !matches!(aggregate.function, AggregateFunction::Named(_)) && aggregate.argument.iter().all(can_evaluate)
 }
 
 /// Whether an expression depends on nothing but its variables.
@@ -261,7 +261,7 @@ fn aggregate_text(Aggregate { function, argument, distinct }: &Aggregate) -> Str
         AggregateFunction::GroupConcat(separator) => {
             return format!("GROUP_CONCAT({argument}; SEPARATOR={})", Literal::new_simple_literal(separator));
         }
-        AggregateFunction::Unknown(_) => unreachable!("no view can compute it"),
+        AggregateFunction::Named(_) => unreachable!("no view can compute it"),
     };
     format!("{keyword}({argument})")
 }

@@ -73,7 +73,11 @@ impl Compiler<'_> {
     }
 
     fn filtered(&mut self, inner: &Pattern, conditions: &[Expression]) -> Result<Block> {
-        let mut block = self.pattern(inner)?;
+        let mut simpler = None;
+        while let Some(next) = self.with_required_geometry(simpler.as_ref().unwrap_or(inner), conditions)? {
+            simpler = Some(next);
+        }
+        let mut block = self.pattern(simpler.as_ref().unwrap_or(inner))?;
         conditions.iter().try_for_each(|condition| self.filter(&mut block, condition))?;
         Ok(block)
     }

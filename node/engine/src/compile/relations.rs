@@ -24,10 +24,10 @@ use oxrdf::{NamedNode, Variable};
 
 /// The properties that name the default geometry of a feature.
 const DEFAULT_GEOMETRY: [&str; 2] = ["hasDefaultGeometry", "defaultGeometry"];
-/// The serializations that the functions read.
-const SERVED: [&str; 2] = ["asWKT", "asGeoJSON"];
-/// These serializations count only where a geometry has no other. The function then fails the query, so that no row is lost unseen.
-const UNSERVED: [&str; 3] = ["asGML", "asKML", "asDGGS"];
+/// The usual serializations.
+const USUAL: [&str; 2] = ["asWKT", "asGeoJSON"];
+/// These count only where a geometry has no other. KML and DGGS cannot be used, but so the answer has a notice of them.
+const OTHERS: [&str; 3] = ["asGML", "asKML", "asDGGS"];
 
 /// The work of looking at a pattern or a triple, in nanoseconds.
 const VISIT_STEPS: usize = 20;
@@ -141,9 +141,9 @@ impl Compiler<'_> {
         let geometry = self.hidden_term();
         let of_feature = Pattern::Sequence(vec![
             Element::Join(self.preferring(node, &DEFAULT_GEOMETRY, &["hasGeometry"], &geometry)),
-            Element::Join(self.preferring(&geometry, &SERVED, &UNSERVED, &shape)),
+            Element::Join(self.preferring(&geometry, &USUAL, &OTHERS, &shape)),
         ]);
-        let pattern = Pattern::Union(vec![self.preferring(node, &SERVED, &UNSERVED, &shape), of_feature]);
+        let pattern = Pattern::Union(vec![self.preferring(node, &USUAL, &OTHERS, &shape), of_feature]);
         Side { pattern: Some(pattern), shape: Expression::Variable(variable) }
     }
 

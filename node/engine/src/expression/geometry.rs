@@ -7,9 +7,9 @@ use crate::context::{Cx, lock};
 use crate::ids::Id;
 use crate::memory::Held;
 use crate::meter::Meter;
-use crate::terms::{EncodedTerms, Slices, borrow};
+use crate::terms::{EncodedTerms, Slices, borrow, decode};
 use crate::{QueryError, Result};
-use beam_functions::{Budget, Call, Cell, Error, Reach, geometry_of};
+use beam_functions::{Call, Cell, Reach, geometry_of};
 use beam_geo::Geometry;
 use beam_wire::env::Size;
 use foldhash::HashMap;
@@ -37,9 +37,22 @@ pub struct SpatialCode {
     pub reach: Option<Reach>,
 }
 
+impl SpatialCode {
+    /// Whether the call has the same arguments in all rows. If it cannot use them, the query is at fault, and not its data.
+    pub fn is_constant(&self) -> bool {
+        self.geometries.iter().all(GeometryCode::is_constant) && self.rest.iter().all(|code| code.constant().is_some())
+    }
+}
+
 pub enum GeometryCode {
     Given(Anchor),
     Computed(Code),
+}
+
+impl GeometryCode {
+    pub fn is_constant(&self) -> bool {
+        matches!(self, GeometryCode::Given(Anchor::Constant(_)))
+    }
 }
 
 /// A geometry that need not be computed.
@@ -74,7 +87,7 @@ impl Deref for Loaded<'_> {
     }
 }
 
-/// A parsed literal; none if the literal is no valid geometry.
+/// A parsed literal; none if it cannot be used.
 type Entry = Option<Arc<Geometry>>;
 
 /// Parsed literals by their ids, with their memory.
@@ -136,14 +149,15 @@ impl Parsed {
         Ok(slice)
     }
 
-    /// The geometry with an id, or why there is none. `terms` are those of the current [slice](Parsed::next_slice).
-    pub fn get(&self, cx: Cx<'_>, id: Id, terms: &EncodedTerms, meter: &Meter<'_>) -> Result<Outcome<'_>> {
+    /// The geometry with an id; none if its term cannot be used, which is noted. `terms` are those of the current
+    /// [slice](Parsed::next_slice).
+    pub fn get(&self, cx: Cx<'_>, id: Id, terms: &EncodedTerms, meter: &Meter<'_>) -> Result<Option<Loaded<'_>>> {
         if let Some(entry) = self.earlier.get(&id) {
-            return Ok(entry.as_deref().map(Loaded::Borrowed).ok_or(Error::Type));
+            return Ok(entry.as_deref().map(Loaded::Borrowed));
         }
         let encoded = terms.get(id).ok_or_else(QueryError::term_missing)?;
         if encoded.len() < BATCH_LITERAL_BYTES_MIN {
-            return Ok(parse(encoded, meter).map(Loaded::Own));
+            return Ok(parse(encoded, meter)?.map(Loaded::Own));
         }
 
         let known = lock(&self.recent).entries.get(&id).cloned();
@@ -151,18 +165,14 @@ impl Parsed {
             Some(entry) => entry,
             None => {
                 let reserved = meter.reserved();
-                let entry = match parse(encoded, meter) {
-                    Ok(geometry) => Some(Arc::new(geometry)),
-                    Err(Error::Type) => None,
-                    Err(refusal) => return Ok(Err(refusal)),
-                };
+                let entry = parse(encoded, meter)?.map(Arc::new);
                 meter.set_reserved(reserved);
                 meter.release()?;
                 self.keep(cx, id, &entry, encoded.len())?;
                 entry
             }
         };
-        Ok(entry.map(Loaded::Shared).ok_or(Error::Type))
+        Ok(entry.map(Loaded::Shared))
     }
 
     fn keep(&self, cx: Cx<'_>, id: Id, entry: &Entry, literal_bytes: usize) -> Result<()> {
@@ -179,10 +189,12 @@ impl Parsed {
     }
 }
 
-/// A geometry, an error of SPARQL, or a refusal.
-pub type Outcome<'a> = std::result::Result<Loaded<'a>, Error>;
-
-fn parse(encoded: &[u8], meter: &Meter<'_>) -> std::result::Result<Geometry, Error> {
-    meter.work(encoded.len() / 4)?;
-    geometry_of(&Cell::Borrowed(borrow(encoded).ok_or(Error::Type)?), meter)
+#[inline]
+fn parse(encoded: &[u8], meter: &Meter<'_>) -> Result<Option<Geometry>> {
+    meter.spend(encoded.len() / 4)?;
+    let cell = match borrow(encoded) {
+        Some(term) => Cell::Borrowed(term),
+        None => meter.take(encoded.len()).and_then(|()| decode(encoded)).map(Cell::Owned)?,
+    };
+    geometry_of(&cell, meter).map(Some).or_else(|error| meter.failure(error).map_or(Ok(None), Err))
 }

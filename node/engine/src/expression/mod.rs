@@ -70,8 +70,6 @@ pub struct Uses {
     pub values: Bits,
     /// The variables of `terms` that are read only as geometries. The compiler first collects all variables of geometries here.
     pub geometries: Bits,
-    /// A geometry that is not served makes the expression fail the query.
-    pub may_refuse: bool,
     /// A spatial index may have proposed the geometries. Most of those pass, and one may be a border that takes milliseconds to parse, so
     /// patterns that could drop the row run first.
     pub follows_look_ups: bool,

@@ -1,6 +1,6 @@
 //! Interprets the code of an expression for one row.
 
-use super::geometry::{Loaded, Outcome};
+use super::geometry::Loaded;
 use super::{Anchor, Code, GeometryCode, Parsed, SpatialCode};
 use crate::QueryError;
 use crate::Result;
@@ -9,7 +9,8 @@ use crate::context::Cx;
 use crate::ids::{Id, UNBOUND};
 use crate::meter::Meter;
 use crate::terms::{EncodedTerms, borrow, decode, lexical};
-use beam_functions::{Arguments, Budget, Cell, Error, Kernel, Operator, Stopped, geometry_of};
+use beam_functions::{Arguments, Budget, Cell, Error, Kernel, Lent, Operator, Stopped, Unusable, geometry_of};
+use beam_geo::Geometry;
 use oxiri::Iri;
 use oxrdf::BlankNode;
 use std::borrow::Cow;
@@ -38,6 +39,10 @@ impl Budget for Evaluation<'_> {
 
     fn shortcut_bytes(&self) -> usize {
         self.meter.shortcut_bytes()
+    }
+
+    fn note_unusable(&self, value: Unusable) {
+        self.meter.note_unusable(value);
     }
 }
 
@@ -146,7 +151,6 @@ impl<'a> Row<'a> {
         })
     }
 
-    /// An argument without a value makes the call an error of SPARQL, even if another one is refused.
     fn spatial(&self, code: &'a SpatialCode) -> Option<Cell<'a>> {
         let first = self.geometry(&code.geometries[0])?;
         let second = match code.geometries.get(1) {
@@ -156,27 +160,41 @@ impl<'a> Row<'a> {
         let rest = code.rest.iter().map(|operand| self.evaluate(operand)).collect::<Option<Arguments<'_>>>()?;
 
         let call = code.call.spatial().expect("the function is one of GeoSPARQL");
-        call.accepts(&rest).then_some(())?;
-        let first = self.called(first)?;
-        self.called(match second {
-            Some(second) => call.evaluate(&[&first, &*self.called(second)?], &rest, &self.on),
-            None => call.evaluate(&[&first], &rest, &self.on),
-        })
+        let both = [&*first, second.as_deref().unwrap_or(&first)];
+        let geometries = &both[..code.geometries.len()];
+        match call.evaluate(geometries, &rest, &self.on) {
+            Err(Error::Refused(reason) | Error::TooLarge(reason)) if !code.is_constant() => {
+                self.on.note_unusable(self.culprit(code, geometries, &reason));
+                None
+            }
+            result => self.called(result),
+        }
     }
 
-    /// A geometry, or why it is refused.
-    fn geometry(&self, code: &'a GeometryCode) -> Option<Outcome<'a>> {
+    /// The argument for which a call has failed: of those that vary, one that has no place on the earth, or else the first.
+    #[cold]
+    fn culprit(&self, code: &'a SpatialCode, geometries: &[&Geometry], reason: &str) -> Unusable {
+        let varying = code.geometries.iter().zip(geometries).filter(|(code, _)| !code.is_constant());
+        let cell = match varying.min_by_key(|(_, geometry)| geometry.on_sphere(&Lent(self.on.meter)).is_ok()) {
+            // The term of a geometry that was parsed earlier is not read again.
+            Some((GeometryCode::Given(Anchor::Variable(var)), _)) => {
+                self.id(*var).and_then(|id| borrow(self.terms.get(id)?)).map(Cell::Borrowed)
+            }
+            Some((GeometryCode::Computed(code), _)) => self.evaluate(code),
+            _ => None,
+        };
+        let term = cell.as_ref().and_then(Cell::term);
+        term.map_or_else(|| Unusable::for_reason(reason), |term| Unusable::of(term, &reason))
+    }
+
+    fn geometry(&self, code: &'a GeometryCode) -> Option<Loaded<'a>> {
         let Evaluation { cx, meter } = self.on;
-        let outcome = match code {
-            GeometryCode::Given(Anchor::Constant(geometry)) => Ok(Loaded::Borrowed(geometry)),
+        match code {
+            GeometryCode::Given(Anchor::Constant(geometry)) => Some(Loaded::Borrowed(geometry)),
             GeometryCode::Given(Anchor::Variable(var)) => {
                 self.checked(self.parsed.get(cx, self.id(*var)?, self.terms, meter))?
             }
-            GeometryCode::Computed(code) => geometry_of(&self.evaluate(code)?, meter).map(Loaded::Own),
-        };
-        match outcome {
-            Err(Error::Type | Error::Stopped) => self.called(outcome).map(Ok),
-            outcome => Some(outcome),
+            GeometryCode::Computed(code) => self.called(geometry_of(&self.evaluate(code)?, meter)).map(Loaded::Own),
         }
     }
 

@@ -26,6 +26,10 @@ impl RowProvider for AnyOf {
         &self.branches
     }
 
+    fn alternatives_mut(&mut self) -> &mut [Join] {
+        &mut self.branches
+    }
+
     fn label(&self, _: &Printer<'_>) -> Result<String> {
         Ok(self.label.clone())
     }

@@ -437,7 +437,7 @@ impl<'a> State<'a> {
         } else {
             let accumulator = accumulator.unwrap_or_else(|| self.aggregation.accumulator());
             cx.work_steps(2 * accumulator.heap_bytes()).await;
-            self.term_result(cx, *accumulator, group)?.map_or(Ok(UNBOUND), |term| cx.ids.add(term))?
+            self.term_result(cx, *accumulator, group).await?.map_or(Ok(UNBOUND), |term| cx.ids.add(term))?
         };
         if self.ids[group] == UNBOUND {
             self.values[group] = Scalar::Error;
@@ -456,12 +456,14 @@ impl<'a> State<'a> {
         self.divisor(group).map_or(sum, |count| sum.compute(Operator::Divide, Scalar::integer(count))).id()
     }
 
-    fn term_result(&self, cx: Cx<'_>, mut accumulator: Accumulator, group: usize) -> Result<Option<Term>> {
-        let meter = cx.meter("its groups");
+    async fn term_result(&self, cx: Cx<'_>, mut accumulator: Accumulator, group: usize) -> Result<Option<Term>> {
+        let mut meter = cx.meter("its groups");
         if let Some(sum) = self.values[group].to_term() {
             accumulate(&mut accumulator, sum, &meter)?;
         }
-        let Some(result) = accumulator.finish() else { return Ok(None) };
+        let finish =
+            |meter: &Meter<'_>| accumulator.finish(meter).or_else(|error| meter.failure(error).map_or(Ok(None), Err));
+        let Some(result) = meter.run(finish).await? else { return Ok(None) };
         let Some(count) = self.divisor(group) else { return Ok(Some(result)) };
         match beam_functions::binary(
             Operator::Divide,
@@ -504,6 +506,7 @@ impl Aggregation {
     fn accumulated(&self) -> &'static str {
         match self.function {
             Function::Other(Aggregate::GroupConcat(_)) => "the texts of GROUP_CONCAT",
+            Function::Other(Aggregate::Spatial(_)) => "the geometries of its groups",
             _ => "its groups",
         }
     }

@@ -104,8 +104,7 @@ fn steps_of(cx: Cx<'_>, Place { join, pending, bound, .. }: Place<'_, '_>, vars:
         // A step that only drops rows may as well run for the pairs. Any other one may bind what it mentions.
         let only_drops =
             step.is_hint || matches!(step.action, Action::Filter(_) | Action::Correlated { mode: Mode::Exists(_), .. });
-        let is_ready =
-            || !step.may_refuse() && !step.mentions.meets(bound) && (&step.needs | &step.binds).is_subset(vars);
+        let is_ready = || !step.mentions.meets(bound) && (&step.needs | &step.binds).is_subset(vars);
         step.mentions.meets(vars) && !matches!(step.action, Action::Copy { .. }) && (!only_drops || is_ready())
     };
     while let Some(i) = pending.iter().find(|i| !steps.contains(*i) && belongs(&join.steps[*i], &vars)) {
@@ -115,9 +114,7 @@ fn steps_of(cx: Cx<'_>, Place { join, pending, bound, .. }: Place<'_, '_>, vars:
     let stands_alone = |step: &Step| {
         // The bound variables of a pattern become further keys. A transaction would then conflict with more writes.
         let is_joined = step.triple().is_some() && !cx.site.has_read_set();
-        // A side has rows without a partner, which must not fail the query.
-        let needs_pairs = step.is_volatile() || step.may_refuse();
-        (is_joined || !step.mentions.meets(bound)) && (&step.after & pending).is_subset(&steps) && !needs_pairs
+        (is_joined || !step.mentions.meets(bound)) && (&step.after & pending).is_subset(&steps) && !step.is_volatile()
     };
     let is_possible = steps.iter().all(|i| stands_alone(&join.steps[i]));
     is_possible.then_some(steps)

@@ -237,37 +237,9 @@ impl Join {
         let bound = batch.vars();
         let len = batch.len;
         let held = cx.hold_batch(&batch)?;
-        let mut chosen = self.choose(cx, pending, &bound, len as f64);
+        let chosen = self.choose(cx, pending, &bound, len as f64);
         assert!(pending.contains(chosen), "step {chosen} has run already");
         cx.work(cx.effort.renew()).await;
-        if self.steps[chosen].may_refuse() {
-            let frame = |rows, parts, pending, input, is_sole, held| Frame {
-                rows,
-                parts,
-                pending,
-                input,
-                returned: 0,
-                is_sole,
-                scan: None,
-                _held: Some(held),
-            };
-            match Box::pin(self.unless_refused(cx, chosen, &batch, pending, needed)).await {
-                Ok((other, None)) => chosen = other,
-                Ok((begun, Some(rows))) => {
-                    let step = &self.steps[begun];
-                    let pending = self.unspent(&pending.without(begun), &step.binds);
-                    let input = Input { step: begun, bound, rows: len };
-                    let is_sole = batch.is_sole && step.is_expression();
-                    return Ok(frame(narrowed(cx, rows), Vec::new(), pending, Some(input), is_sole, held));
-                }
-                // Each of several steps may refuse only rows that another one drops.
-                Err(error) if error.is_refusal() && len > 1 && self.refusing_steps(pending) > 1 => {
-                    let halves = vec![batch.slice(len / 2..len), batch.slice(0..len / 2)];
-                    return Ok(frame(stream::empty().boxed(), halves, pending.clone(), None, false, held));
-                }
-                Err(error) => return Err(error),
-            }
-        }
 
         let step = &self.steps[chosen];
         let place = Place { join: self, chosen, pending, bound: &bound, rows: len as f64, needed, consumer };
@@ -347,7 +319,7 @@ impl Step {
     }
 
     /// As [`Step::run`] for a batch that may have been gathered. It returns usual batches.
-    pub(super) fn run_gathered<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+    fn run_gathered<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         if !is_gathered(cx, batch.len) {
             self.run(cx, batch, needed)
         } else if self.takes_gathered() {

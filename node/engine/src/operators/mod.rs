@@ -18,7 +18,6 @@ mod ordered;
 mod parallel;
 mod path;
 mod ranks;
-mod refusals;
 mod seen;
 mod sort;
 mod subquery;

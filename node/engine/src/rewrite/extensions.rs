@@ -86,8 +86,8 @@ pub fn instead_of_function(iri: &str) -> Option<&'static str> {
     }
     Some(match iri.strip_prefix(GEOF) {
         Some(name) if name.starts_with("agg") => {
-            "Beam has no aggregates of geometries, so collect their WKT by GROUP_CONCAT into a GEOMETRYCOLLECTION \
-             (docs/query/geosparql.md#what-is-not-served)"
+            "the aggregates of GeoSPARQL are aggBoundingBox, aggBoundingCircle, aggCentroid, aggConcaveHull, aggConvexHull and \
+             aggUnion"
         }
         _ if iri.starts_with(GEO) || OTHER_SPATIAL_FUNCTIONS.iter().any(|start| iri.starts_with(start)) => {
             "docs/query/geosparql.md lists the spatial functions, which have the prefix geof:"

@@ -5,15 +5,16 @@
 //! and the place unbound, it looks up the facts of the proposed shapes. [`Nearest`] does so for growing circles, below ORDER BY with LIMIT.
 //!
 //! An index has no versions and no graphs. So a proposed object is never a row: the pattern reads its facts, as the caller sees them.
-//! An index also proposes all geometries that would fail the filter, so a query fails with the index if it fails without.
+//! A search also meets the objects that the filter cannot use, so an answer has a notice with the index if it has one without.
 
 mod nearest;
 mod pattern;
+mod survey;
 mod vicinity;
 
 pub use nearest::Nearest;
 pub use pattern::SpatialPattern;
-pub use vicinity::{Radius, Vicinity};
+pub use vicinity::{Radius, Scale, Vicinity};
 
 use crate::Result;
 use crate::context::{Cx, lock};

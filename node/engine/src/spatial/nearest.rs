@@ -1,9 +1,9 @@
 //! ORDER BY a distance with LIMIT: the join runs for the geometries in growing circles, until the last wanted row is within the circle.
 //!
 //! The centre is a constant, or comes from steps of the join that have few rows. Rows without a distance sort first, so each circle also
-//! has the objects without a box. If the circles have cost as much as the whole join would, the whole join runs.
+//! has the objects that cannot be measured. If the circles have cost as much as the whole join would, the whole join runs.
 
-use super::vicinity::{Area, ROUNDING, areas_around};
+use super::vicinity::{Area, ROUNDING, Scale, areas_around};
 use super::{Candidates, candidates, number_of, objects_max};
 use crate::Result;
 use crate::batch::{Batch, Rows, Var, coalesce, later};
@@ -16,6 +16,8 @@ use crate::plan::{Join, Modifier, Node, Sort, Triple};
 use crate::provider::terms_with;
 use crate::table::KeySet;
 use crate::tuning::LOCAL_KEY;
+use beam_functions::Lent;
+use beam_geo::Geometry;
 use beam_wire::TermId;
 use beam_wire::message::spatial::Window;
 use futures::TryStreamExt;
@@ -37,7 +39,7 @@ pub struct Nearest {
     pub centre: Anchor,
     /// The steps that bind the centre. They need no others.
     pub centre_steps: Bits,
-    pub metres_per_unit: f64,
+    pub scale: Scale,
 }
 
 /// One run of a [`Nearest`].
@@ -131,19 +133,17 @@ impl<'a> Circles<'a> {
         }
     }
 
-    /// The rows of the steps that bind the centre; none if they are many, or if a function refuses one that the join might drop.
+    /// The rows of the steps that bind the centre; none if they are many.
     async fn centres(&self, needed: &Bits) -> Result<Option<Batch>> {
         let Circles { cx, plan, join, .. } = *self;
         let needed = needed | &join.mentions;
         let mut rows = join.run_steps(cx, Batch::of(1), plan.centre_steps.clone(), &needed, Routing::Side);
         let mut centres = Batch::default();
-        loop {
-            match rows.try_next().await {
-                Ok(Some(batch)) if centres.len + batch.len <= CENTRES_MAX => centres.append(batch),
-                Ok(None) => break,
-                Err(error) if !error.is_refusal() => return Err(error),
-                Ok(Some(_)) | Err(_) => return Ok(None),
+        while let Some(batch) = rows.try_next().await? {
+            if centres.len + batch.len > CENTRES_MAX {
+                return Ok(None);
             }
+            centres.append(batch);
         }
         let is_bound = plan.centre.var().is_none_or(|var| !centres.column(var).contains(&UNBOUND));
         // VALUES may bind a variable of the pattern in only some rows.
@@ -154,10 +154,8 @@ impl<'a> Circles<'a> {
     /// For each radius, the window of each centre. None if a centre has no distances.
     async fn windows(&self, centres: &Batch, radii: &[f64]) -> Result<Option<Vec<Window>>> {
         let rows = Vec::from_iter(radii.iter().flat_map(|_| 0..centres.len as u32));
-        let within = |row: usize, centre: &beam_geo::Geometry| match centre.is_empty() {
-            true => Area::Everything,
-            false => Area::within(centre, radii[row / centres.len]),
-        };
+        let within =
+            |row: usize, centre: &Geometry, budget: &Lent<'_>| Area::within(centre, radii[row / centres.len], budget);
         let areas = areas_around(self.cx, &self.plan.centre, &centres.gather(&rows), within).await?;
         let window = |area| if let Area::Window(own) = area { Some(Window { has_boxless: true, ..own }) } else { None };
         Ok(areas.into_iter().map(window).collect())
@@ -213,6 +211,6 @@ impl<'a> Circles<'a> {
             return Ok(Some(0.0));
         }
         let distance = terms_with(self.cx, vec![id]).await?.first().and_then(number_of);
-        Ok(distance.map(|distance| distance * self.plan.metres_per_unit * ROUNDING))
+        Ok(distance.map(|distance| self.plan.scale.metres_max(distance) * ROUNDING))
     }
 }

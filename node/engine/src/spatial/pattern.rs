@@ -16,6 +16,7 @@ use beam_wire::TermId;
 use beam_wire::message::spatial::{WINDOWS_MAX, Window};
 use futures::TryStreamExt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// The windows of the first search of a batch. While searches return little, each has so many times as many.
 const WINDOWS_GROWTH: usize = 8;
@@ -33,6 +34,7 @@ pub struct SpatialPattern {
     pub shape: Var,
     /// The shape must be in each of these.
     pub vicinities: Vec<Arc<Vicinity>>,
+    is_surveyed: AtomicBool,
 }
 
 type Out = TryStreamEmitter<Batch, QueryError>;
@@ -70,6 +72,9 @@ impl RowProvider for SpatialPattern {
                         }
                     }
                 }
+                if windows.iter().any(|window| !window.has_boxless) && !self.is_surveyed.swap(true, Relaxed) {
+                    Box::pin(self.survey(cx)).await?;
+                }
                 let unserved = self.search(cx, &some.gather(&searched), &windows, &out).await?;
                 scanned.extend(unserved.into_iter().map(|position| searched[position]));
                 self.emit_facts(cx, some.gather(&scanned), &out).await?;
@@ -82,12 +87,26 @@ impl RowProvider for SpatialPattern {
         self.best_vicinity(cx, bound).is_none().then_some(&self.triple)
     }
 
-    fn spatial(&mut self) -> Option<&mut SpatialPattern> {
+    fn spatial(&self) -> Option<&SpatialPattern> {
+        Some(self)
+    }
+
+    fn spatial_mut(&mut self) -> Option<&mut SpatialPattern> {
         Some(self)
     }
 }
 
 impl SpatialPattern {
+    pub fn new(triple: Triple, predicate: TermId, shape: Var, vicinities: Vec<Arc<Vicinity>>) -> SpatialPattern {
+        SpatialPattern { triple, predicate, shape, vicinities, is_surveyed: AtomicBool::new(false) }
+    }
+
+    /// The same pattern with only the vicinities that need no other variable.
+    pub fn standalone(&self) -> SpatialPattern {
+        let vicinities = self.vicinities.iter().filter(|vicinity| vicinity.inputs().is_empty()).cloned().collect();
+        SpatialPattern::new(self.triple.clone(), self.predicate, self.shape, vicinities)
+    }
+
     /// The vicinity with the fewest objects, and their number; none if the pattern is better read without the index.
     fn best_vicinity(&self, cx: Cx<'_>, bound: &Bits) -> Option<(&Vicinity, f64)> {
         if self.triple.slots[0].is_given(bound) || bound.contains(self.shape) {

@@ -6,12 +6,11 @@ use crate::batch::{Batch, Var};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::expression::{Anchor, Parsed};
-use crate::ids::Id;
 use crate::meter::Meter;
 use crate::provider::terms_with;
-use crate::terms::Slices;
-use beam_functions::Error;
-use beam_geo::{Bounds, Geometry};
+use crate::terms::{Slices, borrow};
+use beam_functions::{Budget, Lent, Unusable};
+use beam_geo::{Bounds, Geometry, Place};
 use beam_wire::TermId;
 use beam_wire::message::spatial::{BOXES_MAX, Window};
 use std::sync::OnceLock;
@@ -35,10 +34,31 @@ pub struct Vicinity {
 #[derive(Clone, Copy)]
 pub enum Radius {
     Metres(f64),
-    Variable { var: Var, metres_per_unit: f64 },
+    Variable { var: Var, scale: Scale },
 }
 
-/// The objects that may pass a filter, or fail the query in it, for one row.
+impl Radius {
+    pub fn var(self) -> Option<Var> {
+        if let Radius::Variable { var, .. } = self { Some(var) } else { None }
+    }
+}
+
+/// What a number that was computed from a distance says about that distance.
+#[derive(Clone, Copy)]
+pub struct Scale {
+    pub metres_per_unit: f64,
+    /// The metres that rounding may have taken off.
+    pub slack: f64,
+}
+
+impl Scale {
+    /// The greatest distance for which the number is at most so many units.
+    pub fn metres_max(self, units: f64) -> f64 {
+        units * self.metres_per_unit + self.slack
+    }
+}
+
+/// The objects that may pass a filter, for one row.
 pub(super) enum Area {
     Nothing,
     Window(Window),
@@ -52,11 +72,7 @@ impl Vicinity {
 
     /// The variables that must be bound before a search.
     pub fn inputs(&self) -> Bits {
-        self.anchor.var().into_iter().chain(self.radius_var()).collect()
-    }
-
-    fn radius_var(&self) -> Option<Var> {
-        if let Some(Radius::Variable { var, .. }) = self.radius { Some(var) } else { None }
+        self.anchor.var().into_iter().chain(self.radius.and_then(Radius::var)).collect()
     }
 
     /// Counts the objects of a vicinity without inputs, for the planner.
@@ -75,47 +91,69 @@ impl Vicinity {
     }
 
     /// The area for each row. The rows bind the inputs.
+    ///
+    /// The one window of a vicinity without inputs also has the objects that cannot be used, and the filter notes them. In each of many
+    /// windows they would cost too much, so the pattern [surveys](super::survey) them once.
     pub(super) async fn areas(&self, cx: Cx<'_>, rows: &Batch) -> Result<Vec<Area>> {
+        let mut areas = self.narrow_areas(cx, rows).await?;
+        if self.inputs().is_empty() {
+            for area in &mut areas {
+                if let Area::Window(window) = area {
+                    window.has_boxless = true;
+                }
+            }
+        }
+        Ok(areas)
+    }
+
+    async fn narrow_areas(&self, cx: Cx<'_>, rows: &Batch) -> Result<Vec<Area>> {
         let radii: Vec<Option<f64>> = match self.radius {
-            None => return areas_around(cx, &self.anchor, rows, |_, geometry| Area::meeting(geometry)).await,
+            None => {
+                return areas_around(cx, &self.anchor, rows, |_, geometry, budget| Area::meeting(geometry, budget))
+                    .await;
+            }
             Some(Radius::Metres(metres)) => vec![Some(metres); rows.len],
-            Some(Radius::Variable { var, metres_per_unit }) => {
+            Some(Radius::Variable { var, scale }) => {
                 let terms = terms_with(cx, rows.column(var).into_owned()).await?;
-                terms.iter().map(|term| Some(number_of(term)? * metres_per_unit)).collect()
+                terms.iter().map(|term| Some(scale.metres_max(number_of(term)?))).collect()
             }
         };
-        let within =
-            |row: usize, geometry: &Geometry| radii[row].map_or(Area::Everything, |own| Area::within(geometry, own));
+        let within = |row: usize, geometry: &Geometry, budget: &Lent<'_>| {
+            radii[row].map_or(Ok(Area::Everything), |metres| Area::within(geometry, metres, budget))
+        };
         areas_around(cx, &self.anchor, rows, within).await
     }
 }
 
 impl Area {
-    /// Two empty geometries are equal, so an empty one asks for the objects without a box.
-    fn meeting(geometry: &Geometry) -> Area {
-        Area::of(geometry, &geometry.windows(BOXES_MAX), geometry.is_empty())
+    fn meeting(geometry: &Geometry, budget: &Lent<'_>) -> beam_geo::Result<Area> {
+        Ok(Area::of(geometry, geometry.search_place(BOXES_MAX, budget)?))
     }
 
-    pub fn within(geometry: &Geometry, metres: f64) -> Area {
+    pub fn within(geometry: &Geometry, metres: f64, budget: &Lent<'_>) -> beam_geo::Result<Area> {
         if geometry.is_empty() {
-            return Area::of(geometry, &[], false);
+            return Ok(Area::Nothing);
         }
-        let boxes = geometry.windows_within(metres * ROUNDING, BOXES_MAX);
-        boxes.map_or(Area::Everything, |boxes| Area::of(geometry, &boxes, false))
+        geometry.check_measurable(budget)?;
+        let place = geometry.search_place_within(metres * ROUNDING, BOXES_MAX, budget)?;
+        Ok(place.map_or(Area::Everything, |place| Area::of(geometry, place)))
     }
 
-    fn of(geometry: &Geometry, boxes: &[Bounds], has_boxless: bool) -> Area {
-        let boxes = boxes.iter().map(|bounds| bounds.to_bits()).collect();
-        Area::Window(Window { system: geometry.system().key(), boxes, has_boxless })
+    /// Two empty geometries are equal, so an empty one asks for the objects without a box. So does a geometry that is not in degrees,
+    /// because the index may have some objects of its system in degrees, and others as they are.
+    fn of(geometry: &Geometry, place: Place<Vec<Bounds>>) -> Area {
+        let boxes = place.boxes.iter().map(|bounds| bounds.to_bits()).collect();
+        let has_boxless = geometry.is_empty() || !geometry.system().is_geographic();
+        Area::Window(Window { system: place.system.into(), boxes, has_boxless })
     }
 }
 
-/// What `area` makes of the geometry of each row. A term that is no geometry passes no filter, and one that is refused may fail any row.
+/// What `area` makes of the geometry of each row. A term that is no geometry, or that `area` cannot use, is noted, and passes no filter.
 pub(super) async fn areas_around(
     cx: Cx<'_>,
     anchor: &Anchor,
     rows: &Batch,
-    area: impl Fn(usize, &Geometry) -> Area + Send + Sync,
+    area: impl Fn(usize, &Geometry, &Lent<'_>) -> beam_geo::Result<Area> + Send + Sync,
 ) -> Result<Vec<Area>> {
     let vars = Bits::from_iter(anchor.var());
     let mut parsed = Parsed::default();
@@ -124,19 +162,25 @@ pub(super) async fn areas_around(
     let mut areas = Vec::with_capacity(rows.len);
     while let Some((slice, terms)) = parsed.next_slice(cx, &mut slices, &vars).await? {
         for row in slice {
-            let around = |geometry: &Geometry, meter: &Meter<'_>| -> Result<Area> {
+            let id = anchor.var().map(|var| rows.cell(var, row));
+            let around = |geometry: &Geometry, meter: &Meter<'_>| {
                 meter.spend(WINDOW_STEPS + POINT_STEPS * geometry.points())?;
-                Ok(area(row, geometry))
-            };
-            let around_term = |id: Id, meter: &Meter<'_>| match parsed.get(cx, id, &terms, meter)? {
-                Ok(geometry) => around(&geometry, meter),
-                Err(Error::Type) => Ok(Area::Nothing),
-                Err(Error::Stopped) => Err(meter.refusal()),
-                Err(Error::Refused(_) | Error::TooLarge(_)) => Ok(Area::Everything),
+                area(row, geometry, &Lent(meter)).or_else(|reason| {
+                    if reason == beam_geo::Error::Stopped {
+                        return Err(meter.refusal());
+                    }
+                    let term = id.and_then(|id| borrow(terms.get(id)?));
+                    let nameless = || Unusable::for_reason(&reason.to_string());
+                    meter.note_unusable(term.map_or_else(nameless, |term| Unusable::of(term, &reason)));
+                    Ok(Area::Nothing)
+                })
             };
             let of_row = |meter: &Meter<'_>| match anchor {
                 Anchor::Constant(geometry) => around(geometry, meter),
-                Anchor::Variable(var) => around_term(rows.cell(*var, row), meter),
+                Anchor::Variable(var) => {
+                    let geometry = parsed.get(cx, rows.cell(*var, row), &terms, meter)?;
+                    geometry.map_or(Ok(Area::Nothing), |geometry| around(&geometry, meter))
+                }
             };
             areas.push(meter.transient(of_row).await?);
             cx.work_steps(meter.take_steps()).await;

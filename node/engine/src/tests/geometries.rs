@@ -1,7 +1,7 @@
 //! The functions of GeoSPARQL in whole queries, without an index. `tests/tests/it/spatial/` compares those with an index.
 
-use crate::QueryError;
-use crate::testing::{Memory, answer, parse_query, rows};
+use crate::testing::{Memory, answer_within, parse_query, rows};
+use crate::{Limits, QueryError, UnusableValues};
 use oxrdf::{GraphName, Literal, NamedNode, Quad, Term};
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -16,56 +16,131 @@ fn fact(subject: &str, predicate: &str, datatype: &str, text: &str) -> Quad {
 
 /// The rows in their order, with local names and lexical forms.
 fn answer_to(query: &str, facts: &Memory) -> Result<String, QueryError> {
+    rows_within(query, facts, Limits::default())
+}
+
+fn rows_within(query: &str, facts: &Memory, limits: Limits) -> Result<String, QueryError> {
     let cell = |term: &Option<Term>| match term {
         Some(Term::Literal(literal)) => literal.value().to_owned(),
         Some(Term::NamedNode(iri)) => iri.as_str().replace("urn:x:", ""),
         _ => "-".into(),
     };
-    let rows = rows(&answer(&parse_query(&format!("{PREFIXES} {query}"), None)?, facts)?);
+    let rows = rows(&answer_within(&parse_query(&format!("{PREFIXES} {query}"), None)?, facts, limits)?);
     Ok(Vec::from_iter(rows.iter().map(|row| Vec::from_iter(row.iter().map(cell)).join(" "))).join(", "))
 }
 
-#[test]
-fn a_geometry_that_is_not_served_fails_the_query_only_if_its_row_is_kept() {
-    let mut facts = vec![
-        fact("point", "shape", "wktLiteral", "POINT(1 1)"),
-        fact("broken", "shape", "wktLiteral", "POINT(1"),
-        fact("gml", "shape", "gmlLiteral", "<gml:Point/>"),
-        fact("point", "kind", "kind", "wanted"),
-    ];
-    facts.extend((0..50).map(|n| fact(&format!("other{n}"), "kind", "kind", "wanted")));
-    let facts = Memory::new(facts);
-    let meets = "geof:sfIntersects(?shape, 'POINT(1 1)'^^geo:wktLiteral)";
-    let with = |rest: &str| answer_to(&format!("SELECT ?s {{ ?s :shape ?shape {rest} }}"), &facts);
+/// The rows, and the number of values in the notice with its example.
+fn noticed(query: &str, facts: &Memory) -> (String, Option<(u64, String)>) {
+    let unusable = UnusableValues::default();
+    let rows = rows_within(query, facts, Limits { unusable: Some(unusable.clone()), ..Limits::default() }).unwrap();
+    (rows, unusable.notice().map(|notice| (notice.count, notice.example)))
+}
 
-    let refusal = with(&format!("FILTER({meets})"));
-    assert!(matches!(&refusal, Err(QueryError::Invalid(message)) if message.contains("GML")), "{refusal:?}");
-    for guarded in [
-        format!("FILTER({meets}) FILTER(DATATYPE(?shape) = geo:wktLiteral)"),
-        format!("FILTER({meets} && STRSTARTS(STR(?shape), 'POINT'))"),
-        format!("BIND({meets} AS ?meets) FILTER(?meets) FILTER(!CONTAINS(STR(?s), 'gml'))"),
-        format!("{{ ?s :shape ?shape FILTER({meets}) }} UNION {{ ?s :none ?shape }} ?s :kind ?kind"),
-        format!("; :kind ?kind FILTER({meets})"),
-        format!("FILTER EXISTS {{ FILTER({meets}) }} FILTER(DATATYPE(?shape) = geo:wktLiteral)"),
+#[test]
+fn a_value_that_cannot_be_used_drops_its_row_with_a_notice() {
+    let centre = "'POINT(1 1)'^^geo:wktLiteral";
+    let long_and_open = format!("POLYGON((0 0,1 0,1 1,0 1)){}", " ".repeat(5000));
+    for (datatype, text, reason) in [
+        ("wktLiteral", "POINT(1", "\"POINT(1\": invalid WKT at character 8"),
+        ("wktLiteral", &long_and_open, "a ring is not closed"),
+        (
+            "wktLiteral",
+            "<http://www.wikidata.org/entity/Q405> Point(-11 -43)",
+            "Q405> Point(-11 -43)\": Beam does not know",
+        ),
+        ("wktLiteral", "POINT(35.6 139.7)", "\"POINT(35.6 139.7)\": a geometry has the latitude 139.7"),
+        ("wktLiteral", &"GEOMETRYCOLLECTION(".repeat(50), "nested more than 32 deep"),
+        ("kmlLiteral", "<Point>\n</Point>", "\"<Point> </Point>\": geometries in KML"),
+        ("other", "POINT(1 1)", "is no geometry"),
     ] {
-        assert_eq!(with(&guarded).as_deref(), Ok("point"), "{guarded}");
+        let odd = ["odd", "twin"].map(|subject| fact(subject, "shape", datatype, text));
+        let facts = Memory::new(odd.into_iter().chain([fact("point", "shape", "wktLiteral", "POINT(1 1)")]));
+        for (rest, expected) in [
+            (format!("FILTER(geof:metricDistance(?shape, {centre}) < 9)"), "point"),
+            (format!("FILTER(geof:metricDistance({centre}, ?shape) < 9 || ?s = :odd)"), "odd, point"),
+            (format!("FILTER(geof:metricDistance(COALESCE(?shape), {centre}) < 9)"), "point"),
+            (":point :shape ?own FILTER(geof:metricDistance(?own, ?shape) < 9)".into(), "point"),
+            ("BIND(geof:metricArea(?shape) AS ?area) FILTER(!BOUND(?area))".into(), "odd, twin"),
+        ] {
+            let (rows, notice) = noticed(&format!("SELECT ?s {{ ?s :shape ?shape . {rest} }} ORDER BY ?s"), &facts);
+            assert_eq!(rows, expected, "{rest}");
+            assert!(matches!(&notice, Some((1, example)) if example.contains(reason)), "{rest}: {notice:?}");
+        }
+    }
+}
+
+#[test]
+fn a_constant_that_cannot_be_used_fails_the_query_and_a_missing_value_has_no_notice() {
+    let facts = Memory::new([fact("a", "shape", "wktLiteral", "POINT(1 1)"), fact("b", "shape", "wktLiteral", "")]);
+    for call in [
+        "geof:sfWithin(?shape, 'POINT(1'^^geo:wktLiteral)",
+        "geof:metricDistance(?shape, 'POINT(35.6 139.7)'^^geo:wktLiteral)",
+        "geof:sfWithin(?shape, geof:metricBuffer('POINT(35.6 139.7)'^^geo:wktLiteral, 9))",
+    ] {
+        let outcome = answer_to(&format!("SELECT ?s {{ ?s :shape ?shape FILTER({call}) }}"), &facts);
+        assert!(matches!(outcome, Err(QueryError::Invalid(_))), "{call}: {outcome:?}");
+    }
+    let missing = "?s :shape ?shape FILTER(geof:metricDistance(?shape, ?shape) = 0 || geof:isEmpty(?unbound))";
+    assert_eq!(noticed(&format!("SELECT ?s {{ {missing} }}"), &facts), ("a".into(), None));
+}
+
+#[test]
+fn aggregates_construct_one_geometry_for_each_group() {
+    let facts = Memory::new([
+        fact("a", "shape", "wktLiteral", "BOX(0 0,2 2)"),
+        fact("a", "shape", "geoJSONLiteral", r#"{"type":"Polygon","coordinates":[[[2,0],[4,0],[4,2],[2,2],[2,0]]]}"#),
+        fact("a", "shape", "wktLiteral", "<EPSG:4258> POINT(4 0)"),
+        fact("a", "shape", "wktLiteral", "POINT EMPTY"),
+        fact("grid", "shape", "wktLiteral", "<EPSG:28992> POINT(155000 463000)"),
+        fact("grid", "shape", "wktLiteral", "<EPSG:28992> POINT(155030 463040)"),
+        fact("moon", "shape", "wktLiteral", "<urn:moon> POINT(1 1)"),
+        fact("moon", "shape", "wktLiteral", "<urn:moon> POINT(3 5)"),
+    ]);
+    let of = |subjects: &str, call: &str| {
+        noticed(&format!("SELECT ({call} AS ?x) {{ ?s :shape ?shape FILTER(?s IN ({subjects})) }}"), &facts)
+    };
+    let is_equal =
+        |aggregate: &str, text: &str| format!("geof:sfEquals(geof:{aggregate}(?shape), '{text}'^^geo:wktLiteral)");
+    for (subjects, call, expected) in [
+        (":a", "geof:aggBoundingBox(?shape)".to_owned(), "POLYGON((0 0,4 0,4 4,0 4,0 0))"),
+        (":a", "geof:aggCentroid(DISTINCT ?shape)".into(), "POINT(2 1)"),
+        (":a", is_equal("aggConvexHull", "POLYGON((0 0,4 0,4 2,0 4,0 0))"), "true"),
+        (":a", is_equal("aggUnion", "GEOMETRYCOLLECTION(POINT(0 4),POLYGON((0 0,4 0,4 2,0 2,0 0)))"), "true"),
+        (":a", "geof:sfWithin(geof:aggUnion(?shape), geof:aggConcaveHull(?shape, 0.5))".into(), "true"),
+        (":grid", "ROUND(geof:maxX(geof:aggBoundingCircle(?shape)))".into(), "155040"),
+        (
+            ":grid",
+            "geof:aggCentroid(?shape)".into(),
+            "<http://www.opengis.net/def/crs/EPSG/0/28992> POINT(155015 463020)",
+        ),
+        (":a, :grid", "ROUND(geof:maxY(geof:aggBoundingBox(?shape)))".into(), "52"),
+        (":moon", "geof:aggCentroid(?shape)".into(), "<urn:moon> POINT(2 3)"),
+        (":none", "geof:aggUnion(?shape)".into(), "-"),
+    ] {
+        assert_eq!(of(subjects, &call), (expected.to_owned(), None), "{call}");
     }
 
-    let crossed = Memory::new([
-        fact("one", "a", "gmlLiteral", "<gml:Point/>"),
-        fact("one", "b", "wktLiteral", "POINT(2 2)"),
-        fact("two", "a", "wktLiteral", "POINT(2 2)"),
-        fact("two", "b", "gmlLiteral", "<gml:Point/>"),
-    ]);
-    let both = format!(
-        "SELECT ?s {{ ?s :a ?shape ; :b ?other FILTER({meets}) FILTER({}) }}",
-        meets.replace("?shape", "?other")
-    );
-    assert_eq!(answer_to(&both, &crossed).as_deref(), Ok(""));
+    let (rows, notice) = of(":a, :moon", "geof:aggBoundingBox(?shape)");
+    assert_eq!(rows, "POLYGON((0 0,4 0,4 4,0 4,0 0))");
+    assert!(matches!(&notice, Some((2, example)) if example.contains("urn:moon")), "{notice:?}");
 
-    let invalid_wins = "SELECT ?m { :gml :shape ?a . :broken :shape ?b BIND(geof:sfIntersects(?a, ?b) AS ?m) }";
-    assert_eq!(answer_to(invalid_wins, &facts).as_deref(), Ok("-"));
-    assert!(matches!(with("FILTER(geof:sfWithin(?shape, 'POINT(1'^^geo:wktLiteral))"), Err(QueryError::Invalid(_))));
+    let grouped = "SELECT ?s { ?s :shape ?shape } GROUP BY ?s HAVING(geof:maxY(geof:aggBoundingBox(?shape)) = 5)";
+    assert_eq!(answer_to(grouped, &facts).as_deref(), Ok("moon"));
+}
+
+/// So many points are reduced to their hull on the way.
+#[test]
+fn aggregates_of_many_points_equal_the_functions_of_their_collection() {
+    let points = Vec::from_iter((0..9000_u64).map(|n| format!("POINT({} {})", n * 7919 % 10_007, n * n % 9973)));
+    let facts = Memory::new(points.iter().map(|point| fact("a", "shape", "wktLiteral", point)));
+    let collection = format!("'GEOMETRYCOLLECTION({})'^^geo:wktLiteral", points.join(","));
+    for (aggregate, function) in
+        [("aggBoundingBox", "envelope"), ("aggConvexHull", "convexHull"), ("aggBoundingCircle", "boundingCircle")]
+    {
+        let equal = format!("STR(geof:{aggregate}(?shape)) = STR(geof:{function}({collection}))");
+        let query = format!("SELECT ({equal} AS ?x) {{ ?s :shape ?shape }}");
+        assert_eq!(answer_to(&query, &facts).as_deref(), Ok("true"), "{aggregate}");
+    }
 }
 
 /// Spaces make the same squares short, long enough to be kept for a batch, and long enough to be kept for the query.

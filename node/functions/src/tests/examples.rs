@@ -300,7 +300,7 @@ fn groups_are_aggregated() {
         for element in elements {
             accumulator.accumulate(term(element), &Unlimited).unwrap();
         }
-        short(accumulator.finish())
+        short(accumulator.finish(&Unlimited).unwrap())
     };
     let joined = || Aggregate::GroupConcat(",".into());
     assert_eq!(aggregate(joined(), &["''", "01", ":a"]), ",01,http://example.com/a");

@@ -18,7 +18,9 @@ fn expanded(text: &str) -> String {
         .replace("$octant", "{POLYGON((0 0,90 0,90 90,0 90,0 0))}")
         .replace("$swapped", "{<http://www.opengis.net/def/crs/EPSG/0/4326> POINT(1 2)}")
         .replace("$grid", "{<urn:grid> POINT(1 1)}")
-        .replace("$gml", "'<gml:Point/>'^^geo:gmlLiteral")
+        .replace("$gml", "'<gml:Point><gml:pos>2 1</gml:pos></gml:Point>'^^geo:gmlLiteral")
+        .replace("$kml", "'<Point/>'^^geo:kmlLiteral")
+        .replace("$dutch", "{<urn:ogc:def:crs:EPSG::28992> POINT(155000 463000)}")
         .replace('{', "'")
         .replace('}', "'^^geo:wktLiteral")
         .replace("$json", r#"'{"type":"Point","coordinates":[2,1]}'^^geo:geoJSONLiteral"#)
@@ -27,7 +29,15 @@ fn expanded(text: &str) -> String {
 const EXAMPLES: &str = "
     geof:sfWithin($json, $shifted) => true
     geof:sfEquals($swapped, $json) => true
+    geof:sfEquals($gml, $json) => true
+    geof:sfEquals($kml, $json) => -
     geof:sfEquals({POINT(1}, $gml) => -
+    geof:metricDistance($dutch, {SRID=28992;POINT(155030 463040)}) => 50^^double
+    geof:sfWithin($dutch, {BOX(5.38 52.15,5.39 52.16)}) => true
+    ROUND(geof:minX(geof:transform(geof:asGeoJSON($dutch), epsg:28992))) => 155000^^double
+    ROUND(geof:maxY(geof:buffer($dutch, 1, uom:degree)) / 1000) => 574^^double
+    DATATYPE(geof:envelope($gml)) = geo:gmlLiteral => true
+    geof:asWKT(geof:asGML($dutch, '3.2')) = geof:asWKT($dutch) => true
     geof:sfEquals($gml, 1) => -
     geof:relate($square, $shifted, '2121*1212') => true
     geof:relate($square, $shifted, 'FF*FF****') => false
@@ -85,8 +95,7 @@ const EXAMPLES: &str = "
 
 /// Calls that fail the query if their arguments are constants, with a part of the message.
 const REFUSALS: &str = "
-    geof:sfWithin; $gml; $square => GML
-    geof:sfWithin; $grid; $square => different reference systems
+    geof:sfWithin; $grid; $square => where on the earth the reference system <urn:grid> is
     geof:distance; $json; $square => add uom:kilometre
     geof:distance; $json; $square; uom:furlong => metre, kilometre
     geof:distance; $json; $square; unit:HA => for a length
@@ -96,9 +105,8 @@ const REFUSALS: &str = "
     geof:metricArea; $grid => urn:grid
     geof:relate; $json; $square; 'TTX******' => nine of
     geof:geometryN; $square; 0 => from 1
-    geof:transform; $square; epsg:3857 => only between CRS84 and EPSG:4326
+    geof:transform; $square; epsg:1 => EPSG/0/1>
     geof:transform; $square; 'urn:a> POINT(0 0)' => the IRI of a reference system
-    geof:asGML; $square; '3.2' => geof:asWKT
     geof:asKML; $square => geof:asWKT
     geof:asDGGS; $square; :grid => geof:asWKT
 ";
@@ -152,15 +160,15 @@ fn the_engine_learns_about_constants() {
         assert!(matches!(read(text), Err(Error::Refused(reason)) if reason.contains(expected)), "{text}");
     }
     let call = function("geof:metricDistance").prepare(&[None, None], &Counter::new()).unwrap();
-    let accepts = |text| call.spatial().unwrap().check_constant(&read(text).unwrap()).is_ok();
-    assert!(accepts("$square") && !accepts("{POINT EMPTY}"));
+    let accepts = |text| call.spatial().unwrap().check_constant(&read(text).unwrap(), &Unlimited).is_ok();
+    assert!(accepts("$square") && !accepts("{POINT EMPTY}") && !accepts("{POINT(35.6 139.7)}") && !accepts("$grid"));
 }
 
 #[test]
 fn no_spatial_function_panics() {
     let terms = |texts: &str| Vec::from_iter(expanded(texts).split("; ").map(term));
     let geometries = terms(
-        "$square; $json; $grid; $gml; {}; {POLYGON EMPTY}; {LINESTRING(1 1,1 1)}; {POLYGON((0 0,0 0,0 0,0 0))}; \
+        "$square; $json; $grid; $gml; $kml; $dutch; {SRID=3857;LINESTRING(-1e300 0,1e7 1e7)}; {}; {POLYGON EMPTY}; {LINESTRING(1 1,1 1)}; {POLYGON((0 0,0 0,0 0,0 0))}; \
          {LINESTRING(-1.7e308 0,1.7e308 90)}; {MULTIPOINT(5e-324 0,0 -90)}; {GEOMETRYCOLLECTION(POINT EMPTY,POINT(0 1e300))}",
     );
     let others = terms("uom:metre; uom:degree; 1; -1; 1e308; 18446744073709551616; 'T********'; 'ééééT'; :a");

@@ -1,4 +1,4 @@
-//! SUM, AVG, MIN, MAX and GROUP_CONCAT. COUNT and SAMPLE need no terms, and are left to the engine.
+//! SUM, AVG, MIN, MAX, GROUP_CONCAT and the aggregates of GeoSPARQL. COUNT and SAMPLE need no terms, and are left to the engine.
 //!
 //! An expression that fails for one solution, because a variable is unbound for example, leaves the whole aggregate unbound (SPARQL 1.1,
 //! 18.5.1): the caller sees to that.
@@ -9,6 +9,7 @@ use super::number::Number;
 use super::operator::{Operator, arithmetic};
 use super::value::Value;
 use crate::budget::{Budget, Error, make_room};
+use crate::library::spatial::{Geometries, SpatialAggregate};
 use oxrdf::Term;
 use std::cmp::Ordering;
 
@@ -21,6 +22,7 @@ pub enum Aggregate {
     Max,
     /// With this separator.
     GroupConcat(String),
+    Spatial(SpatialAggregate),
 }
 
 impl Aggregate {
@@ -34,6 +36,7 @@ impl Aggregate {
             Aggregate::GroupConcat(separator) => {
                 State::Concat(Concat { separator: separator.clone(), text: String::new(), is_first: true })
             }
+            Aggregate::Spatial(aggregate) => State::Spatial(Geometries::new(*aggregate)),
         })
     }
 }
@@ -46,6 +49,7 @@ enum State {
     Average(Sum),
     Extreme(Extreme),
     Concat(Concat),
+    Spatial(Geometries),
     /// An element was of the wrong type, or the result has been taken.
     Unbound,
 }
@@ -58,6 +62,7 @@ impl Accumulator {
             State::Sum(sum) | State::Average(sum) => sum.add(&element, budget),
             State::Extreme(extreme) => extreme.add(element, budget),
             State::Concat(concat) => concat.add(&element, budget),
+            State::Spatial(geometries) => geometries.add(&element, budget),
             State::Unbound => Ok(()),
         };
         if added == Err(Error::Type) {
@@ -67,20 +72,23 @@ impl Accumulator {
         added
     }
 
-    /// Takes the result. `None` if it is unbound.
-    pub fn finish(&mut self) -> Option<Term> {
+    /// Takes the result. `None` if it is unbound. After an error, nothing has been taken.
+    pub fn finish(&mut self, budget: &dyn Budget) -> Result<Option<Term>, Error> {
+        if let State::Spatial(geometries) = &self.0 {
+            return geometries.result(budget);
+        }
         let zero = || Value::Number(Number::integer(0));
-        match std::mem::replace(&mut self.0, State::Unbound) {
+        Ok(match std::mem::replace(&mut self.0, State::Unbound) {
             State::Sum(Sum { total, .. }) | State::Average(Sum { total: total @ None, .. }) => {
                 Some(total.unwrap_or_else(zero).to_term())
             }
             State::Average(Sum { total: Some(total), count }) => {
-                Some(arithmetic(Operator::Divide, &total, &Value::Number(Number::integer(count)))?.to_term())
+                arithmetic(Operator::Divide, &total, &Value::Number(Number::integer(count))).map(|mean| mean.to_term())
             }
             State::Extreme(extreme) => extreme.best.map(|(_, term)| term),
             State::Concat(concat) => Some(Cell::from(concat.text).into_term()),
-            State::Unbound => None,
-        }
+            State::Spatial(_) | State::Unbound => None,
+        })
     }
 
     /// Whether the element that was added last is the result of MIN or MAX so far.
@@ -94,6 +102,7 @@ impl Accumulator {
             State::Sum(sum) | State::Average(sum) => sum.total.as_ref().map_or(0, Value::digits),
             State::Extreme(Extreme { best: Some((key, term)), .. }) => key.capacity() + term_bytes(term.as_ref()),
             State::Concat(concat) => concat.separator.len() + concat.text.capacity(),
+            State::Spatial(geometries) => geometries.heap_bytes(),
             State::Extreme(_) | State::Unbound => 0,
         }
     }

@@ -5,6 +5,7 @@ pub mod connection;
 pub mod deliver;
 pub mod encoding;
 pub mod negotiate;
+pub mod notice;
 pub mod parameters;
 pub mod problem;
 pub mod results;

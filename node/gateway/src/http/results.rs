@@ -3,6 +3,7 @@
 use crate::http::body::Response;
 use crate::http::encoding::Coding;
 use crate::http::negotiate::Syntax;
+use crate::http::notice::{Room, with_notice, with_trailer};
 use crate::http::problem::Problem;
 use crate::http::{deliver, negotiate};
 use crate::pipeline::audit::Record;
@@ -10,7 +11,7 @@ use crate::pipeline::exchange::Exchange;
 use crate::protocols::rdf4j::Window;
 use crate::protocols::tags::Case;
 use crate::rights::Right;
-use beam_client::{Answer, DEFAULT_GRAPH, Row, Shape};
+use beam_client::{Answer, DEFAULT_GRAPH, Notice, Row, Shape};
 use beam_engine::QUAD_COLUMNS;
 use beam_rdf::format::Format;
 use beam_rdf::write;
@@ -20,22 +21,31 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt};
 use std::collections::BTreeMap;
 use std::io::{self, BufWriter, Write};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// The text in one chunk. A shorter result is sent whole, with its length, and its errors have their own status.
 const CHUNK_BYTES: usize = 128 << 10;
 
 /// Responds in the format that the request prefers. `held` is kept until the end.
-pub async fn respond(exchange: &Exchange<'_>, answer: Answer, held: impl Send + 'static) -> Result<Response, Problem> {
+pub async fn respond(
+    exchange: &Exchange<'_>,
+    mut answer: Answer,
+    held: impl Send + 'static,
+) -> Result<Response, Problem> {
     let text = Text::default();
     let (media_type, serializer) = match answer.shape().clone() {
         Shape::Boolean(value) => {
             let (media_type, format) = negotiate::boolean(exchange)?;
-            let content = match format {
+            let mut content = match format {
                 Some(format) => write::boolean(format, Vec::new(), value)?,
                 None => value.to_string().into(),
             };
-            return Coding::accepted(&exchange.head.headers).respond(media_type, content);
+            let room = Room::of(exchange, media_type)?;
+            // A notice comes with the end of the answer.
+            answer.has_next().await?;
+            answer.notice().inspect(|notice| room.add(notice, &mut content));
+            let response = Coding::accepted(&exchange.head.headers).respond(media_type, content)?;
+            return Ok(with_notice(response, answer.notice()));
         }
         Shape::Solutions { variables } if variables == QUAD_COLUMNS => {
             let (media_type, syntax) = negotiate::triples(exchange)?;
@@ -54,7 +64,7 @@ pub async fn respond(exchange: &Exchange<'_>, answer: Answer, held: impl Send + 
             (media_type, start_rdf(exchange, syntax, answer.version(), &text).await?)
         }
     };
-    send(exchange, media_type, Chunks::new(exchange, answer, serializer, text)?, held).await
+    send(exchange, media_type, Chunks::new(exchange, media_type, answer, serializer, text)?, held).await
 }
 
 /// Responds with the facts of all graphs. Each row has a subject, a predicate, an object, and a graph unless it is the default graph.
@@ -94,7 +104,7 @@ pub async fn respond_with_facts(
 ) -> Result<Response, Problem> {
     let text = Text::default();
     let serializer = start_rdf(exchange, syntax, answer.version(), &text).await?;
-    send(exchange, media_type, Chunks::new(exchange, answer, serializer, text)?, held).await
+    send(exchange, media_type, Chunks::new(exchange, media_type, answer, serializer, text)?, held).await
 }
 
 /// A document with the prefixes of the database, if its format has prefixes and the caller may see them.
@@ -138,8 +148,9 @@ async fn send(
     let coding = Coding::accepted(&exchange.head.headers);
     let first = chunks.next().await?;
     if chunks.has_ended() {
-        return coding.respond(media_type, first);
+        return Ok(with_notice(coding.respond(media_type, first)?, chunks.notice.get()));
     }
+    let notice = chunks.notice.clone();
     let mut encoder = coding.encoder()?;
     let first = Bytes::from(encoder.encode(first, false)?);
     let rest = stream::try_unfold((chunks, encoder), |(mut chunks, mut encoder)| async move {
@@ -152,7 +163,9 @@ async fn send(
         Ok(Some((encoder.encode(chunk, chunks.has_ended())?.into(), (chunks, encoder))))
     });
     let chunks = stream::iter([Ok(first)]).chain(rest).boxed();
-    Ok(coding.label(Box::pin(deliver::respond(exchange, media_type, chunks, held)).await?))
+    let response = coding.label(Box::pin(deliver::respond(exchange, media_type, chunks, held)).await?);
+    // A response for HTTP/1.0 has been written to its end by now.
+    Ok(with_trailer(exchange, with_notice(response, notice.get()), notice))
 }
 
 struct Chunks {
@@ -164,10 +177,19 @@ struct Chunks {
     text: Text,
     rows: u64,
     record: Record,
+    room: Room,
+    /// Set after the last row.
+    notice: Arc<OnceLock<Notice>>,
 }
 
 impl Chunks {
-    fn new(exchange: &Exchange<'_>, answer: Answer, serializer: Serializer, text: Text) -> Result<Chunks, Problem> {
+    fn new(
+        exchange: &Exchange<'_>,
+        media_type: &str,
+        answer: Answer,
+        serializer: Serializer,
+        text: Text,
+    ) -> Result<Chunks, Problem> {
         let (window, case) = (Window::of(exchange)?, Case::of(exchange, answer.version()));
         Ok(Chunks {
             answer,
@@ -177,6 +199,8 @@ impl Chunks {
             text,
             rows: 0,
             record: exchange.record.clone(),
+            room: Room::of(exchange, media_type)?,
+            notice: Arc::default(),
         })
     }
 
@@ -190,7 +214,12 @@ impl Chunks {
                     self.rows += 1;
                     self.serializer = Some(serializer);
                 }
-                None => serializer.finish()?,
+                None => {
+                    serializer.finish()?;
+                    if let Some(notice) = self.answer.notice() {
+                        self.room.add(self.notice.get_or_init(|| notice.clone()), &mut self.text.bytes());
+                    }
+                }
             }
         }
         self.record.rows(self.rows);

@@ -66,6 +66,9 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
     if is_table {
         finished.text += &format!("\n{rows} {}\n", if rows == 1 { "row" } else { "rows" });
     }
+    if let Some(notice) = answer.notice() {
+        finished.text += &format!("Notice: {:.1000}\n", notice.to_string());
+    }
     Ok(finished)
 }
 

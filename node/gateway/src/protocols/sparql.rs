@@ -2,6 +2,7 @@
 
 use crate::http::body::{self, Incoming, Response, SizeLimit, empty, header, json, whole};
 use crate::http::encoding::Coding;
+use crate::http::notice::{self, with_notice};
 use crate::http::parameters::{Charset, Parameters};
 use crate::http::problem::Problem;
 use crate::http::results;
@@ -13,14 +14,14 @@ use crate::pipeline::write::{Change, write};
 use crate::protocols::{bindings, description, rdf4j, tags};
 use crate::rights::Right;
 use crate::share::{Permit, Work};
-use beam_client::{ClientError, Dataset, Notice, SETTINGS_GRAPH, Statement, TEXT_BYTES_MAX, TextTooLong};
+use beam_client::{ClientError, Dataset, SETTINGS_GRAPH, Statement, TEXT_BYTES_MAX, TextTooLong};
 use beam_engine::{Dialect, Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
 use beam_wire::env::Control;
 use beam_wire::own::is_own_statement;
 use beam_wire::{Code, Term};
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
-use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::header::CONTENT_TYPE;
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::json;
@@ -41,9 +42,6 @@ const BODIES: [(&str, Option<&str>); 3] = [
 
 /// Functions whose results do not depend on the version alone.
 const VOLATILE: [&str; 4] = ["now", "rand", "uuid", "struuid"];
-
-/// The header that says why a request may not have done what was meant.
-pub const NOTICE: &str = "beam-notice";
 
 /// An endpoint of the protocol.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -240,7 +238,7 @@ pub async fn run_query(exchange: &Exchange<'_>, statement: &Statement) -> Result
     let text = statement.sparql.as_str();
     let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text) && !beam_engine::calls_out(text);
     let choices = (statement.options.union_default_graph, statement.options.infer);
-    let asked = (text, &statement.scope.dataset, choices, &statement.bindings);
+    let asked = (text, &statement.scope.dataset, choices, &statement.bindings, exchange.parameters.switch("notice")?);
 
     let begin = |position| async move {
         match tags::query(exchange, statement, position).await {
@@ -304,21 +302,13 @@ impl Reply {
                     "deleted": effect.map(|effect| effect.deleted), "exact": effect.is_some_and(|effect| effect.exact),
                 });
                 if let Some(notice) = notice {
-                    document["notice"] = json!({ "code": notice.code(), "message": notice.to_string() });
+                    document["notice"] = notice::document(notice);
                 }
                 json(&document)
             }
         };
         with_notice(response, notice)
     }
-}
-
-/// Names the notice of an update in a header.
-pub fn with_notice(mut response: Response, notice: Option<&Notice>) -> Response {
-    if let Some(notice) = notice {
-        response.headers_mut().insert(NOTICE, HeaderValue::from_static(notice.code()));
-    }
-    response
 }
 
 /// As [`statement`], for a query that is to run. Api nodes cannot hide only the graph of the settings, so that is done here.

@@ -88,7 +88,7 @@ pub async fn complete(exchange: &Exchange<'_>, statement: Statement) -> Result<S
 pub fn with_notice(mut response: Response, statement: &Statement) -> Response {
     let (dialect, text) = Dialect::of(&statement.sparql);
     if dialect.peer.is_none() && !dialect.has_usual_case && matches!(tag_use(text), TagUse::Capitals(_)) {
-        response.headers_mut().entry(super::sparql::NOTICE).or_insert(HeaderValue::from_static("language_case"));
+        response.headers_mut().entry(crate::http::notice::NOTICE).or_insert(HeaderValue::from_static("language_case"));
     }
     response
 }

@@ -1,6 +1,6 @@
 //! Geometries that are computed from others: set operations, buffers, hulls, centroids and boundaries.
 //!
-//! Everything here works in the plane, except for [`Geometry::metric_buffer`]. A result has the system and the format of its
+//! Everything here works in the plane, except for a buffer on the sphere. A result has the system and the format of its
 //! first argument, and no Z or M. Shells run counterclockwise, and holes clockwise.
 //!
 //! The algorithms of `geo` are not used: they snap to a grid, cannot be stopped, and call the standard library's sine and
@@ -9,6 +9,7 @@
 mod buffer;
 mod centroid;
 mod circle;
+mod collection;
 mod exact;
 mod hull;
 mod meter;
@@ -18,10 +19,12 @@ mod simple;
 #[cfg(test)]
 mod tests;
 
+pub use collection::{Collection, Needed};
+
 use crate::sphere::EARTH_RADIUS;
 use crate::{Budget, Error, Geometry, Result};
 use buffer::Surface;
-use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiPoint, Point, Polygon};
+use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiPoint, Point, Polygon, Rect};
 use meter::Meter;
 use overlay::Operation;
 use parts::{Parts, Pieces};
@@ -41,6 +44,11 @@ impl Geometry {
     /// The points that either geometry has.
     pub fn union(&self, other: &Self, budget: &dyn Budget) -> Result<Self> {
         self.combine(Operation::Union, other, budget)
+    }
+
+    /// The union of the parts of this geometry.
+    pub fn dissolve(&self, budget: &dyn Budget) -> Result<Self> {
+        self.construct(budget, |parts, meter| Ok(overlay::dissolve(parts, meter)?.into_shape(self.dimension())))
     }
 
     /// The points that only this geometry has, with their boundary.
@@ -63,27 +71,15 @@ impl Geometry {
         self.buffer_on(Surface::Plane, radius, budget)
     }
 
-    /// Like [`Geometry::buffer`], but in metres on the sphere, as [`Geometry::distance`] measures them. The result is cut
-    /// at the antimeridian, and has an edge along latitude 90 or -90 if it contains a pole.
-    ///
-    /// Fails with [`Error::Unsupported`] unless the coordinates are longitudes and latitudes.
-    pub fn metric_buffer(&self, metres: f64, budget: &dyn Budget) -> Result<Self> {
-        self.check_on_sphere()?;
-        self.check_turns()?;
+    /// Like [`Geometry::buffer`], but in metres, for a geometry that is [on the sphere](Geometry::on_sphere).
+    pub(crate) fn buffer_on_sphere(&self, metres: f64, budget: &dyn Budget) -> Result<Self> {
         self.buffer_on(Surface::Sphere, metres / EARTH_RADIUS, budget)
     }
 
     /// The box around the geometry. A box without width or height is a line or a point.
     pub fn envelope(&self, budget: &dyn Budget) -> Result<Self> {
         budget.reserve(5 * size_of::<Coord>())?;
-        let Some(extent) = self.extent() else { return Ok(self.with_shape(self.shape().clone())) };
-        let (min, max) = (extent.min(), extent.max());
-        let corners = match (min.x < max.x, min.y < max.y) {
-            (true, true) => vec![min, Coord { x: max.x, y: min.y }, max, Coord { x: min.x, y: max.y }],
-            (false, false) => vec![min],
-            _ => vec![min, max],
-        };
-        Ok(self.with_shape(enclosed_by(corners)))
+        Ok(self.with_shape(self.extent().map_or_else(|| self.shape().clone(), box_shape)))
     }
 
     /// The smallest convex geometry that covers this one: a polygon, a line or a point.
@@ -135,19 +131,18 @@ impl Geometry {
     }
 
     fn combine(&self, operation: Operation, other: &Self, budget: &dyn Budget) -> Result<Self> {
-        self.check_same_system(other)?;
-        self.check_magnitude()?;
-        other.check_magnitude()?;
+        let operands = self.in_one_system(other, budget)?;
+        operands.into_iter().try_for_each(Self::check_magnitude)?;
 
-        let pieces = Meter::run(budget, |meter| overlay::combine(operation, [self, other], meter))?;
+        let pieces = Meter::run(budget, |meter| overlay::combine(operation, operands, meter))?;
         let dimension_if_empty = match operation {
             Operation::Intersection => self.dimension().min(other.dimension()),
             Operation::Difference => self.dimension(),
             Operation::Union | Operation::SymDifference => self.dimension().max(other.dimension()),
         };
         let has_foreign_system = self.is_empty() && self.system() != other.system();
-        let model = if has_foreign_system { other } else { self };
-        Ok(model.with_shape(pieces.into_shape(dimension_if_empty)))
+        let (model, operand) = if has_foreign_system { (other, operands[1]) } else { (self, operands[0]) };
+        model.in_own_system(operand.with_shape(pieces.into_shape(dimension_if_empty)), budget)
     }
 
     fn buffer_on(&self, surface: Surface, radius: f64, budget: &dyn Budget) -> Result<Self> {
@@ -192,6 +187,16 @@ fn check_magnitude(number: f64) -> Result<()> {
         )));
     }
     Ok(())
+}
+
+/// A box as a polygon, or as a line or a point if it has no width or no height.
+pub(crate) fn box_shape(extent: Rect) -> Shape {
+    let (min, max) = (extent.min(), extent.max());
+    enclosed_by(match (min.x < max.x, min.y < max.y) {
+        (true, true) => vec![min, Coord { x: max.x, y: min.y }, max, Coord { x: min.x, y: max.y }],
+        (false, false) => vec![min],
+        _ => vec![min, max],
+    })
 }
 
 /// The polygon with these corners, or what is left of it with fewer than three.

@@ -18,6 +18,7 @@ pub(crate) use meter::{Meter, push};
 
 use crate::{BoxTree, Error, Result};
 use geo_types::Coord;
+use std::cell::Cell;
 use std::ops::{ControlFlow, Range};
 
 /// The edges or boxes in one box.
@@ -100,6 +101,27 @@ impl Edges {
                 _ => Ok(ControlFlow::Continue(())),
             })
         })
+    }
+
+    /// Visits at least the edges and points that are within `reach` of a box. `visit` may lower the reach.
+    pub fn visit_near(
+        &self,
+        extent: &Extent,
+        reach: &Cell<f64>,
+        meter: &mut Meter<'_>,
+        mut visit: impl FnMut(Edge, &mut Meter<'_>),
+    ) -> Result<()> {
+        let corner = Coord { x: reach.get(), y: reach.get() };
+        let window = Extent { min: extent.min - corner, max: extent.max + corner };
+        let _: ControlFlow<()> = self.visit_chains(&window, meter, |chain, meter| {
+            self.search(chain, &|other| extent.gap(other) <= reach.get(), meter, &mut |found, meter| {
+                if let Found::Edge(edge) = found {
+                    visit(edge, meter);
+                }
+                Ok(ControlFlow::Continue(()))
+            })
+        })?;
+        Ok(())
     }
 
     /// Visits at least the chains whose boxes meet a window, until `visit` breaks.

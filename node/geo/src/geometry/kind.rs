@@ -9,6 +9,8 @@ pub enum Format {
     Wkt,
     /// RFC 7946, with the datatype `geo:geoJSONLiteral`.
     GeoJson,
+    /// The Geography Markup Language, with the datatype `geo:gmlLiteral`.
+    Gml,
 }
 
 impl Format {
@@ -17,6 +19,7 @@ impl Format {
         match self {
             Self::Wkt => "http://www.opengis.net/ont/geosparql#wktLiteral",
             Self::GeoJson => "http://www.opengis.net/ont/geosparql#geoJSONLiteral",
+            Self::Gml => "http://www.opengis.net/ont/geosparql#gmlLiteral",
         }
     }
 }

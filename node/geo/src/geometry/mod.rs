@@ -4,13 +4,13 @@ mod kind;
 mod parts;
 
 pub use kind::{Format, Kind};
-pub(crate) use parts::{Part, for_each_part, points_of_polygon};
+pub(crate) use parts::{Part, for_each_part, points_of, points_of_polygon};
 
 use crate::edges::Edges;
 use crate::sphere::LazyOutline;
 use crate::{Budget, Error, Result, System};
 use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, Rect};
-use parts::{Size, points_of};
+use parts::Size;
 use std::sync::OnceLock;
 
 /// The memory of a point in the shape, and in the tree that distances on the sphere build.
@@ -34,6 +34,8 @@ pub struct Geometry {
     size: Size,
     edges: OnceLock<Box<Edges>>,
     pub(crate) outline: LazyOutline,
+    /// The same geometry in longitudes and latitudes, if it is in a grid.
+    pub(crate) degrees: OnceLock<Box<Geometry>>,
 }
 
 impl Geometry {
@@ -41,7 +43,17 @@ impl Geometry {
         let mut size = Size::NOTHING;
         for_each_part(&shape, &mut |part| size.add(part));
         let ordinates = (ordinates.z.is_some() || ordinates.m.is_some()).then(|| Box::new(ordinates));
-        Self { shape, kind, system, format, ordinates, size, edges: OnceLock::new(), outline: OnceLock::new() }
+        Self {
+            shape,
+            kind,
+            system,
+            format,
+            ordinates,
+            size,
+            edges: OnceLock::new(),
+            outline: OnceLock::new(),
+            degrees: OnceLock::new(),
+        }
     }
 
     /// A point from WKT in the default system.
@@ -56,6 +68,7 @@ impl Geometry {
             size: Size { points: 1, parts: 1, list_bytes: 0, min: point, max: point },
             edges: OnceLock::new(),
             outline: OnceLock::new(),
+            degrees: OnceLock::new(),
         }
     }
 
@@ -102,8 +115,18 @@ impl Geometry {
         (!self.is_empty()).then(|| Rect::new(self.size.min, self.size.max))
     }
 
-    /// The memory of the geometry, with the index of edges that it may still build.
+    /// The memory of the geometry, with the index of edges and the copy in degrees that it may still build.
     pub fn bytes(&self) -> usize {
+        let copies = if self.system.grid().is_some() { 2 } else { 1 };
+        copies * self.bytes_of_one_copy()
+    }
+
+    /// The memory of the points and lists of the shape.
+    pub(crate) fn shape_bytes(&self) -> usize {
+        self.size.points * size_of::<Coord>() + self.size.list_bytes
+    }
+
+    fn bytes_of_one_copy(&self) -> usize {
         let Size { points, parts, .. } = self.size;
         let own = size_of::<Self>() + self.system.bytes();
         let ordinates = (self.coordinate_dimension() - 2) * size_of::<f64>() * points;
@@ -111,19 +134,6 @@ impl Geometry {
             Shape::Point(_) => own + ordinates,
             _ => own + ordinates + points * POINT_BYTES + self.size.list_bytes + Edges::bytes(points, parts),
         }
-    }
-
-    /// Fails with [`Error::Unsupported`] if the two have different systems. An empty geometry fits every system.
-    pub fn check_same_system(&self, other: &Self) -> Result<()> {
-        if self.system == other.system || self.is_empty() || other.is_empty() {
-            return Ok(());
-        }
-        Err(Error::Unsupported(format!(
-            "the geometries have different reference systems, <{:.200}> and <{:.200}>, and Beam does not transform \
-             coordinates; write both in one system, or skip such rows with a FILTER on STR(geof:getSRID(?geometry))",
-            self.system.iri(),
-            other.system.iri()
-        )))
     }
 
     /// 0 for points, 1 for lines and 2 for polygons, also if they are empty. A collection has the highest dimension of its

@@ -40,7 +40,7 @@ pub(crate) fn for_each_part<'a>(shape: &'a Shape, visit: &mut impl FnMut(Part<'a
 }
 
 /// The number of points in a shape. A ring has its first point twice.
-pub(super) fn points_of(shape: &Shape) -> usize {
+pub(crate) fn points_of(shape: &Shape) -> usize {
     let mut points = 0;
     for_each_part(shape, &mut |part| points += part.points().len());
     points

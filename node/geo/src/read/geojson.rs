@@ -22,18 +22,18 @@ const WRONG_NESTING: &str = "the arrays of \"coordinates\" are not nested as the
 /// A value, or what is wrong with the arrays that should have given it.
 type Checked<T> = std::result::Result<T, &'static str>;
 
-pub(super) fn read(reading: &mut Reading<'_>) -> Result<(Kind, Shape)> {
+pub(super) fn read(reading: &mut Reading<'_>) -> Result<((Kind, Shape), System)> {
     if reading.text.contains('\\') {
         // The parser copies a string that has an escape.
         reading.budget.reserve(reading.text.len())?;
     }
-    let mut reader = Reader { reading, parser: LowLevelJsonParser::new() };
+    let mut reader = Reader { reading, parser: LowLevelJsonParser::new(), system: None };
     let geometry = match reader.next()? {
         JsonEvent::StartObject => reader.object(0)?,
         _ => return Err(reader.invalid("expected an object with \"type\" and \"coordinates\"")),
     };
     match reader.next()? {
-        JsonEvent::Eof => Ok(geometry),
+        JsonEvent::Eof => Ok((geometry, reader.system.unwrap_or_default())),
         _ => Err(reader.invalid("expected the end of the text")),
     }
 }
@@ -56,6 +56,8 @@ enum Array {
 struct Reader<'r, 'a> {
     reading: &'r mut Reading<'a>,
     parser: LowLevelJsonParser,
+    /// The first system that a `crs` has named.
+    system: Option<System>,
 }
 
 impl<'a> Reader<'_, 'a> {
@@ -174,13 +176,17 @@ impl<'a> Reader<'_, 'a> {
         }
     }
 
-    /// Reads the member `crs` of the GeoJSON of 2008, which must name longitude and latitude.
+    /// Reads the member `crs` of the GeoJSON of 2008, which must name a known system. Positions have x first in all of them.
     fn system(&mut self, value: JsonEvent<'a>) -> Result<()> {
-        let mut is_geographic = value == JsonEvent::Null;
-        self.skip(value, |text| is_geographic |= System::named(&text).is_geographic())?;
-        if !is_geographic {
-            let message =
-                "GeoJSON with a \"crs\" other than CRS84 is not supported; write it as WKT after the IRI of its system";
+        let mut named = (value == JsonEvent::Null).then(System::default);
+        self.skip(value, |text| match System::named(&text) {
+            system if system.is_geographic() => named = Some(System::default()),
+            system if system.grid().is_some() => named = Some(system),
+            _ => {}
+        })?;
+        if named.is_none_or(|named| *self.system.get_or_insert_with(|| named.clone()) != named) {
+            let message = "GeoJSON with an unknown \"crs\", or with several, is not supported; write it as WKT after the IRI of \
+                           its system";
             self.reading.unsupported.get_or_insert_with(|| message.into());
         }
         Ok(())

@@ -1,26 +1,30 @@
 //! Reads geometry literals.
 //!
-//! Both readers count depth, points and memory as they go, so that no literal can overflow the stack or allocate without its
+//! All readers count depth, points and memory as they go, so that no literal can overflow the stack or allocate without its
 //! [`Budget`]. They check the syntax and that rings are closed, but not whether a polygon is valid.
 //!
 //! The crate `wkt` is not used for this. It ignores text after the geometry, reports no positions, refuses a Z without its
 //! keyword, allocates for every number, and can't be stopped.
 
 mod geojson;
+mod gml;
 mod number;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod wkt;
 
 use crate::geometry::Ordinates;
 use crate::{Budget, Error, Format, Geometry, Kind, Result, System};
-use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, Polygon};
+use geo_types::{Coord, Geometry as Shape, GeometryCollection, LineString, MultiPolygon, Polygon, Rect};
 
 /// How deep collections may be nested. Every function that follows a shape recurses this far.
 pub const DEPTH_MAX: usize = 32;
 
 /// The most points of a geometry, and the most parts. The longest literal holds more only if its numbers have at most five characters.
 pub const POINTS_MAX: usize = 4_000_000;
+
+/// The longest IRI of a system. Results repeat the IRI, and rows compare it.
+const IRI_BYTES_MAX: usize = 2048;
 
 /// Reading takes about this many nanoseconds for a byte, apart from the parser of JSON.
 const STEPS_PER_BYTE: usize = 5;
@@ -31,12 +35,13 @@ const BYTES_PER_REPORT: usize = 1 << 18;
 impl Geometry {
     /// Reads a literal. The empty literal of any geometry datatype is the empty geometry.
     ///
-    /// Fails with [`Error::Invalid`] for other datatypes and ill-formed text, with [`Error::Unsupported`] for GML, KML, DGGS,
+    /// Fails with [`Error::Invalid`] for other datatypes and ill-formed text, with [`Error::Unsupported`] for KML, DGGS,
     /// curves, surfaces and numbers beyond `f64`, and with [`Error::TooLarge`] beyond [`DEPTH_MAX`] or [`POINTS_MAX`].
     pub fn read(lexical: &str, datatype: &str, budget: &dyn Budget) -> Result<Self> {
-        let Some(syntax) = Syntax::of(datatype) else {
+        let Some(syntax) = Syntax::of(datatype).or_else(|| Syntax::of_xml(lexical, datatype)) else {
             return Err(Error::Invalid(format!(
-                "a literal of the datatype <{datatype:.200}> is no geometry; use geo:wktLiteral or geo:geoJSONLiteral"
+                "a literal of the datatype <{datatype:.200}> is no geometry; give it the datatype geo:wktLiteral, \
+                 geo:geoJSONLiteral or geo:gmlLiteral"
             )));
         };
         if let (Syntax::Served(Format::Wkt), Some(point)) = (&syntax, wkt::plain_point(lexical)) {
@@ -53,11 +58,19 @@ impl Geometry {
                 let (geometry, system) = wkt::read(&mut reading)?;
                 (geometry, system, Format::Wkt)
             }
-            Syntax::Served(Format::GeoJson) => (geojson::read(&mut reading)?, System::default(), Format::GeoJson),
+            Syntax::Served(Format::GeoJson) => {
+                let (geometry, system) = geojson::read(&mut reading)?;
+                // Today's GeoJSON cannot name the system of a result.
+                let format = if system.is_default() { Format::GeoJson } else { Format::Wkt };
+                (geometry, system, format)
+            }
+            Syntax::Served(Format::Gml) => {
+                let (geometry, system) = gml::read(&mut reading)?;
+                (geometry, system, Format::Gml)
+            }
             Syntax::Other(name) => {
                 return Err(Error::Unsupported(format!(
-                    "geometries in {name} are not supported; write them as geo:wktLiteral or geo:geoJSONLiteral, or skip them \
-                     with FILTER(DATATYPE(?geometry) = geo:wktLiteral)"
+                    "geometries in {name} are not supported; write them as WKT, GeoJSON or GML"
                 )));
             }
         };
@@ -80,16 +93,32 @@ impl Syntax {
         Some(match datatype {
             "http://www.opengis.net/ont/geosparql#wktLiteral"
             | "http://www.opengis.net/ont/sf#wktLiteral"
-            | "http://www.openlinksw.com/schemas/virtrdf#Geometry" => Self::Served(Format::Wkt),
+            | "http://www.openlinksw.com/schemas/virtrdf#Geometry"
+            | "http://www.opengis.net/ont/geosparql#WKTLiteral"
+            | "http://strdf.di.uoa.gr/ontology#WKT" => Self::Served(Format::Wkt),
             "http://www.opengis.net/ont/geosparql#geoJSONLiteral" => Self::Served(Format::GeoJson),
-            "http://www.opengis.net/ont/geosparql#gmlLiteral" | "http://www.opengis.net/ont/gml#gmlLiteral" => {
-                Self::Other("GML")
-            }
+            "http://www.opengis.net/ont/geosparql#gmlLiteral"
+            | "http://www.opengis.net/ont/gml#gmlLiteral"
+            | "http://strdf.di.uoa.gr/ontology#GML" => Self::Served(Format::Gml),
+            _ if is_geojson_media_type(datatype) => Self::Served(Format::GeoJson),
             "http://www.opengis.net/ont/geosparql#kmlLiteral" => Self::Other("KML"),
             "http://www.opengis.net/ont/geosparql#dggsLiteral" => Self::Other("DGGS"),
             _ => return None,
         })
     }
+
+    /// Some publishers give GML the datatype of all XML.
+    fn of_xml(lexical: &str, datatype: &str) -> Option<Self> {
+        let is_xml = datatype == "http://www.w3.org/1999/02/22-rdf-syntax-ns#XMLLiteral";
+        (is_xml && lexical.trim_start().starts_with('<')).then_some(Self::Served(Format::Gml))
+    }
+}
+
+/// Catalogues use the page of a media type as its datatype.
+fn is_geojson_media_type(datatype: &str) -> bool {
+    let address = datatype.strip_prefix("https://").or_else(|| datatype.strip_prefix("http://"));
+    let name = address.and_then(|address| address.strip_prefix("www.iana.org/assignments/media-types/application/"));
+    matches!(name, Some("vnd.geo+json" | "geo+json"))
 }
 
 /// The geometry of the empty literal.
@@ -145,6 +174,31 @@ impl<'a> Reading<'a> {
             ));
         }
         Some(number + 0.0)
+    }
+
+    /// The area between two corners. In degrees, a west that is east of the east means that the box crosses the antimeridian.
+    /// A box without a width or a height is a line or a point.
+    fn rectangle(&mut self, lower: Coord, upper: Coord, system: &System) -> Result<(Kind, Shape)> {
+        let is_longitude = |x: f64| x.abs() <= 180.0;
+        let wraps = system.is_geographic() && lower.x > upper.x && is_longitude(lower.x) && is_longitude(upper.x);
+        let shape = if wraps {
+            let western = self.enclosed(Rect::new(lower, Coord { x: 180.0, ..upper }))?;
+            let eastern = self.enclosed(Rect::new(Coord { x: -180.0, ..lower }, upper))?;
+            match (western, eastern) {
+                (Shape::Polygon(western), Shape::Polygon(eastern)) => MultiPolygon(vec![western, eastern]).into(),
+                (western, eastern) => Shape::GeometryCollection(GeometryCollection(vec![western, eastern])),
+            }
+        } else {
+            self.enclosed(Rect::new(lower, upper))?
+        };
+        Ok((Kind::of(&shape), shape))
+    }
+
+    fn enclosed(&mut self, rectangle: Rect) -> Result<Shape> {
+        self.budget.reserve(2 * size_of::<Shape>() + 5 * size_of::<Coord>())?;
+        let shape = crate::construct::box_shape(rectangle);
+        (0..crate::geometry::points_of(&shape)).try_for_each(|_| self.point(0.0, 0.0, None, None).map(drop))?;
+        Ok(shape)
     }
 
     /// Counts a part of a geometry, and adds it to its list.
@@ -228,6 +282,15 @@ fn polygon(mut rings: Vec<LineString>) -> std::result::Result<Polygon, &'static 
     }
     rings.retain(|hole| !hole.0.is_empty());
     Ok(Polygon::new(shell, fitted(rings)))
+}
+
+/// The system with an IRI that is not too long.
+fn system(iri: &str) -> Result<System> {
+    if iri.len() > IRI_BYTES_MAX {
+        let message = format!("the IRI of a reference system has more than {IRI_BYTES_MAX} bytes; shorten it");
+        return Err(Error::TooLarge(message));
+    }
+    Ok(System::named(iri))
 }
 
 fn too_many(what: &str) -> Error {

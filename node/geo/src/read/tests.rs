@@ -4,13 +4,17 @@ use rand::{Rng, SeedableRng};
 use std::cell::Cell;
 use wkt::TryFromWkt;
 
-/// Text that begins with a brace or a bracket is GeoJSON.
-fn read(text: &str) -> Result<Geometry> {
-    let format = if text.starts_with(['{', '[']) { Format::GeoJson } else { Format::Wkt };
+/// Text that begins with a brace or a bracket is GeoJSON, and text with tags is GML.
+pub(crate) fn read(text: &str) -> Result<Geometry> {
+    let format = match text {
+        _ if text.starts_with(['{', '[']) => Format::GeoJson,
+        _ if text.starts_with("<gml:") || text.trim_end().ends_with('>') && text.contains("</") => Format::Gml,
+        _ => Format::Wkt,
+    };
     Geometry::read(text, format.datatype(), &Unlimited)
 }
 
-fn written(text: &str, format: Format) -> String {
+pub(crate) fn written(text: &str, format: Format) -> String {
     read(text).unwrap_or_else(|error| panic!("{text}: {error}")).write(format, &Unlimited).unwrap()
 }
 
@@ -34,6 +38,26 @@ fn every_usual_spelling_is_read() {
         ("Triangle((0 0, 1 0, 1 1, 0 0))", "TRIANGLE((0 0,1 0,1 1,0 0))"),
         ("GEOMCOLLECTION M (POINT EMPTY, POINT(1 2 3))", "GEOMETRYCOLLECTION M (POINT M EMPTY,POINT M (1 2 3))"),
         (" ", "GEOMETRYCOLLECTION EMPTY"),
+        ("BOX(13 52,14 53)", "POLYGON((13 52,14 52,14 53,13 53,13 52))"),
+        ("box2d (13 53, 14 52)", "POLYGON((13 52,14 52,14 53,13 53,13 52))"),
+        ("BOX3D(13 52 0,14 52 9)", "LINESTRING(13 52,14 52)"),
+        ("ENVELOPE(13, 14, 53, 52)", "POLYGON((13 52,14 52,14 53,13 53,13 52))"),
+        ("ENVELOPE(13,13,52,52)", "POINT(13 52)"),
+        (
+            "ENVELOPE(170,-170,1,0)",
+            "MULTIPOLYGON(((170 0,180 0,180 1,170 1,170 0)),((-180 0,-170 0,-170 1,-180 1,-180 0)))",
+        ),
+        ("<http://www.wikidata.org/entity/Q2> Point(13 52)", "POINT(13 52)"),
+        ("<urn:ogc:def:crs:EPSG::28992> POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/28992> POINT(1 2)"),
+        (
+            "<https://www.opengis.net/def/crs/EPSG/0/1> POINT(1 2)",
+            "<http://www.opengis.net/def/crs/EPSG/0/1> POINT(1 2)",
+        ),
+        ("SRID=3035;POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/3035> POINT(2 1)"),
+        (
+            r#"{"type":"Point","coordinates":[1,2],"crs":{"properties":{"name":"urn:ogc:def:crs:EPSG::3035"}}}"#,
+            "<http://www.opengis.net/def/crs/EPSG/0/3035> POINT(2 1)",
+        ),
         (r#"{"coordinates": [1, 2, 3, 4], "bbox": [1, 2, 1, 2], "type": "Point"}"#, "POINT Z (1 2 3)"),
         (r#"{"type": "Point", "coordinates": []}"#, "POINT EMPTY"),
         (r#"{"type": "Point", "crs": {"properties": {"name": "EPSG:4326"}}, "coordinates": [1, 2]}"#, "POINT(1 2)"),
@@ -68,6 +92,8 @@ fn mistakes_are_invalid_and_have_a_position() {
         ("POLYGON((0 0,1 0,1 1,0 1))", "WKT at character 25: a ring is not closed"),
         ("POLYGON((0 0,1 0,0 0))", "WKT at character 21: a ring needs at least four points"),
         ("POLYGON(EMPTY,(0 0,1 0,1 1,0 0))", "WKT at character 32: a polygon has a hole"),
+        ("BOX(1 2)", "WKT at character 8: expected `,`"),
+        ("ENVELOPE(1,2,3)", "WKT at character 15: expected `,`"),
         ("[1,2]", "GeoJSON at character 1: expected an object"),
         (r#"{"type":"Point","coordinates":[1]}"#, "GeoJSON at character 33: a position needs"),
         (r#"{"type":"Point","coordinates":[[1,2]]}"#, "GeoJSON at character 38: the arrays"),
@@ -89,21 +115,41 @@ fn mistakes_are_invalid_and_have_a_position() {
 
 #[test]
 fn what_is_valid_but_not_served_is_unsupported() {
-    let other_system = r#"{"type":"Point","coordinates":[1,2],"crs":{"properties":{"name":"EPSG:3857"}}}"#;
+    let other_system = r#"{"type":"Point","coordinates":[1,2],"crs":{"properties":{"name":"EPSG:1"}}}"#;
     let too_far = r#"{"type":"Point","coordinates":[1,-1e999]}"#;
     for text in ["POINT(1e999 0)", "CircularString(0 0,1 1,2 0)", "TIN Z EMPTY", other_system, too_far] {
         assert!(matches!(read(text), Err(Error::Unsupported(_))), "{text}");
     }
-    let gml = |text| Geometry::read(text, "http://www.opengis.net/ont/geosparql#gmlLiteral", &Unlimited);
-    assert!(matches!(gml("<gml:Point/>"), Err(Error::Unsupported(_))));
-    assert!(gml("").unwrap().is_empty());
+    let kml = |text| Geometry::read(text, "http://www.opengis.net/ont/geosparql#kmlLiteral", &Unlimited);
+    assert!(matches!(kml("<Point/>"), Err(Error::Unsupported(_))));
+    assert!(kml("").unwrap().is_empty());
 
     let [local, global, empty] = ["<urn:grid> POINT(1 2)", "POINT(1 2)", "POINT EMPTY"].map(|text| read(text).unwrap());
     assert!(matches!(local.write(Format::GeoJson, &Unlimited), Err(Error::Unsupported(_))));
-    assert!(matches!(local.check_same_system(&global), Err(Error::Unsupported(_))));
-    assert_eq!(local.check_same_system(&empty), Ok(()));
+    assert!(matches!(local.in_one_system(&global, &Unlimited), Err(Error::Unsupported(_))));
+    assert!(local.in_one_system(&empty, &Unlimited).is_ok());
     assert_eq!(System::named("http://www.opengis.net/def/crs/EPSG/0/4326").key(), global.system().key());
     assert_ne!(local.system().key(), 0);
+}
+
+#[test]
+fn the_datatypes_of_publishers_are_read() {
+    let json = r#"{"type":"Point","coordinates":[13,52]}"#;
+    let xml = "http://www.w3.org/1999/02/22-rdf-syntax-ns#XMLLiteral";
+    for (text, datatype) in [
+        (json, "https://www.iana.org/assignments/media-types/application/vnd.geo+json"),
+        (json, "http://www.iana.org/assignments/media-types/application/geo+json"),
+        ("POINT(13 52)", "http://www.opengis.net/ont/geosparql#WKTLiteral"),
+        ("POINT(13 52)", "http://strdf.di.uoa.gr/ontology#WKT"),
+        ("<gml:Point><gml:pos>13 52</gml:pos></gml:Point>", xml),
+    ] {
+        let geometry = Geometry::read(text, datatype, &Unlimited).unwrap();
+        assert_eq!(geometry.write(Format::Wkt, &Unlimited).unwrap(), "POINT(13 52)", "{datatype}");
+    }
+    for other in ["", "<p>A paragraph</p>"] {
+        assert!(matches!(Geometry::read(other, xml, &Unlimited), Err(Error::Invalid(_))));
+    }
+    assert!(!Geometry::is_datatype(xml));
 }
 
 #[test]
@@ -123,13 +169,19 @@ fn accessors_tell_what_was_written() {
 fn depth_and_points_are_bounded() {
     let nested = |open: &str, core: &str, close: &str, depth| open.repeat(depth) + core + &close.repeat(depth);
     let point = r#"{"type":"Point","coordinates":[1,2]}"#;
-    let collections =
-        [("GEOMETRYCOLLECTION(", "POINT(1 2)", ")"), (r#"{"type":"GeometryCollection","geometries":["#, point, "]}")];
+    let collections = [
+        ("GEOMETRYCOLLECTION(", "POINT(1 2)", ")"),
+        (r#"{"type":"GeometryCollection","geometries":["#, point, "]}"),
+        ("<MultiGeometry><geometryMember>", "<Point><pos>1 2</pos></Point>", "</geometryMember></MultiGeometry>"),
+    ];
     for (open, core, close) in collections {
         assert_eq!(read(&nested(open, core, close, DEPTH_MAX)).unwrap().points(), 1);
         for depth in [DEPTH_MAX + 1, 50_000] {
             assert!(matches!(read(&nested(open, core, close, depth)), Err(Error::TooLarge(_))));
         }
+    }
+    for (open, close) in [("<MultiCurve><curveMember>", "</curveMember></MultiCurve>"), ("<name>", "</name>")] {
+        assert!(matches!(read(&nested(open, "", close, 50_000)), Err(Error::TooLarge(_))));
     }
     let arrays = nested("[", "", "]", 50_000);
     assert!(matches!(read(&format!(r#"{{"coordinates":{arrays}}}"#)), Err(Error::Invalid(_))));
@@ -181,7 +233,7 @@ impl Budget for Left {
 fn the_budget_stops_reading_and_writing() {
     let left = |bytes, steps| Left { bytes: Cell::new(bytes), steps: Cell::new(steps) };
     let line = read(&format!("LINESTRING({}0 0)", "1 1,".repeat(100_000))).unwrap();
-    for format in [Format::Wkt, Format::GeoJson] {
+    for format in [Format::Wkt, Format::GeoJson, Format::Gml] {
         // Reading stops before it sees the mistake at the end.
         let text = line.write(format, &Unlimited).unwrap() + "x";
         for (bytes, steps) in [(100_000, usize::MAX), (usize::MAX, 100_000)] {
@@ -193,7 +245,7 @@ fn the_budget_stops_reading_and_writing() {
 }
 
 #[test]
-fn generated_shapes_are_read_as_the_wkt_crate_reads_them_and_survive_both_formats() {
+fn generated_shapes_are_read_as_the_wkt_crate_reads_them_and_survive_all_formats() {
     let mut random = StdRng::seed_from_u64(1);
     for _ in 0..2000 {
         // Each digit of a shape on a grid stands for one number of any size.
@@ -208,11 +260,11 @@ fn generated_shapes_are_read_as_the_wkt_crate_reads_them_and_survive_both_format
 
         let geometry = read(&text).unwrap();
         assert_eq!(geometry.shape(), &geo::Geometry::try_from_wkt_str(&text).unwrap(), "{text}");
-        for format in [Format::Wkt, Format::GeoJson] {
+        for format in [Format::Wkt, Format::GeoJson, Format::Gml] {
             let mut text = geometry.write(format, &Unlimited).unwrap();
             assert_eq!(read(&text).unwrap().shape(), geometry.shape(), "{text}");
             text.truncate(random.random_range(1..text.len()));
-            assert!(matches!(read(&text), Err(Error::Invalid(_))), "{text}");
+            assert!(matches!(Geometry::read(&text, format.datatype(), &Unlimited), Err(Error::Invalid(_))), "{text}");
         }
     }
 }

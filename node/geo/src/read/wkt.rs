@@ -1,4 +1,6 @@
 //! Well-known text (OGC 06-103r4, section 7), after an optional `<IRI>` of GeoSPARQL or `SRID=n;` of PostGIS.
+//!
+//! Also the boxes that other programs write in its place: `BOX(west south, east north)` and `ENVELOPE(west, east, north, south)`.
 
 use super::number::{is_in_number, short_decimal};
 use super::{DEPTH_MAX, Reading, fitted, nothing, push, too_deep};
@@ -11,9 +13,6 @@ use geo_types::{
 const UNSUPPORTED_TYPES: [&str; 7] =
     ["CIRCULARSTRING", "COMPOUNDCURVE", "CURVEPOLYGON", "MULTICURVE", "MULTISURFACE", "POLYHEDRALSURFACE", "TIN"];
 
-/// The longest IRI of a system. Results repeat the IRI, and rows compare it.
-const IRI_BYTES_MAX: usize = 2048;
-
 /// Reads `POINT(13.4 52.5)`, as most stored geometries are written. Any other text is left to [`read`].
 #[inline]
 pub(super) fn plain_point(text: &str) -> Option<Coord> {
@@ -24,11 +23,14 @@ pub(super) fn plain_point(text: &str) -> Option<Coord> {
 }
 
 pub(super) fn read(reading: &mut Reading<'_>) -> Result<((Kind, Shape), System)> {
-    let mut reader = Reader { reading, has_latitude_first: false };
+    let mut reader = Reader { reading, has_y_first: false };
     let system = reader.system()?;
-    reader.has_latitude_first = system.has_latitude_first();
 
-    let geometry = if reader.peek().is_none() { nothing() } else { reader.geometry(Axes::Unnamed, 0)? };
+    let geometry = match reader.corners()? {
+        Some([lower, upper]) => reader.reading.rectangle(lower, upper, &system)?,
+        None if reader.peek().is_none() => nothing(),
+        None => reader.geometry(Axes::Unnamed, 0)?,
+    };
     match reader.peek() {
         None => Ok((geometry, system)),
         Some(_) => Err(reader.expected("the end of the text")),
@@ -60,7 +62,7 @@ impl Axes {
 
 struct Reader<'r, 'a> {
     reading: &'r mut Reading<'a>,
-    has_latitude_first: bool,
+    has_y_first: bool,
 }
 
 impl<'a> Reader<'_, 'a> {
@@ -71,11 +73,9 @@ impl<'a> Reader<'_, 'a> {
                 return Err(self.expected("the IRI of a reference system"));
             }
             self.expect(b'>', "`>` after the IRI of the reference system")?;
-            if iri.len() > IRI_BYTES_MAX {
-                let message = format!("the IRI of a reference system has more than {IRI_BYTES_MAX} bytes; shorten it");
-                return Err(Error::TooLarge(message));
-            }
-            return Ok(System::named(iri));
+            let system = super::system(iri)?;
+            self.has_y_first = system.has_y_first();
+            return Ok(system);
         }
         if !self.take_word("SRID") {
             return Ok(System::default());
@@ -85,6 +85,29 @@ impl<'a> Reader<'_, 'a> {
         let code = self.take_while(|byte| byte.is_ascii_digit()).parse().map_err(|_| self.expected("an EPSG code"))?;
         self.expect(b';', "`;`")?;
         Ok(System::of_srid(code))
+    }
+
+    /// Reads a box, if one follows, and returns its south-western and its north-eastern corner. Heights are skipped.
+    fn corners(&mut self) -> Result<Option<[Coord; 2]>> {
+        if !["BOX2D", "BOX3D", "BOX", "ENVELOPE"].into_iter().any(|word| self.take_word(word)) {
+            return Ok(None);
+        }
+        self.expect(b'(', "`(`")?;
+        let first = self.number()?;
+        let corners = if self.take(b',') {
+            let mut next = |end, what| self.number().and_then(|number| self.expect(end, what).map(|()| number));
+            let [second, third, fourth] = [next(b',', "`,`")?, next(b',', "`,`")?, next(b')', "`)`")?];
+            [[first, fourth], [second, third]]
+        } else {
+            let lower = [first, self.number()?];
+            self.optional_number()?;
+            self.expect(b',', "`,`")?;
+            let upper = [self.number()?, self.number()?];
+            self.optional_number()?;
+            self.expect(b')', "`)`")?;
+            [lower, upper]
+        };
+        Ok(Some(corners.map(|[first, second]| if self.has_y_first { (second, first) } else { (first, second) }.into())))
     }
 
     /// Reads a geometry inside of `depth` collections, whose axes it has unless it names its own.
@@ -202,7 +225,7 @@ impl<'a> Reader<'_, 'a> {
     fn coordinates(&mut self, axes: Axes) -> Result<Coord> {
         let first = self.number()?;
         let second = self.number()?;
-        let (x, y) = if self.has_latitude_first { (second, first) } else { (first, second) };
+        let (x, y) = if self.has_y_first { (second, first) } else { (first, second) };
         let (z, m) = match axes {
             Axes::Unnamed => (self.optional_number()?, self.optional_number()?),
             Axes::Z => (Some(self.number()?), None),

@@ -28,15 +28,15 @@ use crate::{Budget, Geometry, Result};
 use geo_types::{Coord, Geometry as Shape};
 use matrix::{Dimension, Goal, Location};
 
-/// The DE-9IM matrix of two geometries. Fails if their systems differ, or if too many of their edges cross.
+/// The DE-9IM matrix of two geometries. Fails if they have no system in common, or if too many of their edges cross.
 pub fn relate(a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<Matrix> {
-    metered(a, b, budget, |meter| matrix(a, b, &Goal::WHOLE, meter))
+    metered(a, b, budget, |a, b, meter| matrix(a, b, &Goal::WHOLE, meter))
 }
 
 impl Pattern {
     /// Whether the matrix of two geometries matches. Faster than [`relate`], because only the entries that matter are computed.
     pub fn holds(&self, a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool> {
-        metered(a, b, budget, |meter| self.is_met(a, b, meter))
+        metered(a, b, budget, |a, b, meter| self.is_met(a, b, meter))
     }
 
     fn is_met(&self, a: &Geometry, b: &Geometry, meter: &mut Meter<'_>) -> Result<bool> {
@@ -55,11 +55,11 @@ fn metered<T>(
     a: &Geometry,
     b: &Geometry,
     budget: &dyn Budget,
-    decide: impl FnOnce(&mut Meter<'_>) -> Result<T>,
+    decide: impl FnOnce(&Geometry, &Geometry, &mut Meter<'_>) -> Result<T>,
 ) -> Result<T> {
-    a.check_same_system(b)?;
+    let [a, b] = a.in_one_system(b, budget)?;
     let mut meter = Meter::new(budget);
-    let answer = decide(&mut meter)?;
+    let answer = decide(a, b, &mut meter)?;
     meter.report()?;
     Ok(answer)
 }

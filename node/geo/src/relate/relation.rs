@@ -109,9 +109,9 @@ impl Relation {
         !matches!(self, Self::SfDisjoint | Self::EhDisjoint | Self::Rcc8Dc)
     }
 
-    /// Whether `a` has this relation to `b`. Fails if their systems differ, or if too many of their edges cross.
+    /// Whether `a` has this relation to `b`. Fails if they have no system in common, or if too many of their edges cross.
     pub fn holds(self, a: &Geometry, b: &Geometry, budget: &dyn Budget) -> Result<bool> {
-        metered(a, b, budget, |meter| self.is_met(a, b, meter))
+        metered(a, b, budget, |a, b, meter| self.is_met(a, b, meter))
     }
 
     pub(super) fn is_met(self, a: &Geometry, b: &Geometry, meter: &mut Meter<'_>) -> Result<bool> {

@@ -6,8 +6,11 @@
 //! divided into the groups that leave out the most area.
 
 mod groups;
+pub(crate) mod places;
 #[cfg(test)]
 mod tests;
+
+pub use places::Place;
 
 use crate::sphere::parts::{Part, each_part};
 use crate::sphere::{EARTH_RADIUS, sin_cos, wrap};
@@ -34,7 +37,7 @@ const MARGIN: f64 = 1e-9;
 
 impl Geometry {
     /// The box for an index, which is the extent; none if the geometry is empty.
-    pub fn index_bounds(&self) -> Option<Bounds> {
+    pub(crate) fn index_bounds(&self) -> Option<Bounds> {
         let extent = sides(self.extent()?);
         // Every distance from a geometry with too many turns fails, so every search must find it.
         let has_too_many_turns = self.is_on_sphere() && !self.has_few_turns();
@@ -42,7 +45,7 @@ impl Geometry {
     }
 
     /// At most `max` boxes, but at least one, that cover the geometry in the plane. An empty geometry has none.
-    pub fn windows(&self, max: usize) -> Vec<Bounds> {
+    pub(crate) fn windows(&self, max: usize) -> Vec<Bounds> {
         self.cover(max).into_iter().map(Bounds::around).collect()
     }
 
@@ -51,7 +54,7 @@ impl Geometry {
     ///
     /// There are at most `max` boxes. Four of them are outside of the usual longitudes and latitudes, where most indexes have nothing,
     /// and the antimeridian may cut a box in two. So the only box is the whole plane if `max` is less than 6.
-    pub fn windows_within(&self, metres: f64, max: usize) -> Option<Vec<Bounds>> {
+    pub(crate) fn windows_within(&self, metres: f64, max: usize) -> Option<Vec<Bounds>> {
         if self.is_empty() || !self.is_on_sphere() || !self.has_few_turns() {
             return None;
         }

@@ -6,6 +6,7 @@ use crate::algebra::{Aggregate, AggregateFunction, Expression, Operator};
 use crate::error::{Fault, Read, short};
 use crate::tokens::{Kind, Token};
 use crate::words::{self, AGGREGATES};
+use beam_functions::SpatialAggregate;
 use oxrdf::NamedNode;
 
 impl<'t> Parser<'t> {
@@ -252,10 +253,16 @@ impl<'t> Parser<'t> {
     /// Reads the arguments after the IRI of a function.
     fn call_by_iri(&mut self, first: Token<'t>, iri: NamedNode) -> Read<Expression> {
         let open = self.open()?;
-        if self.take_word("DISTINCT")? {
+        let distinct = self.take_word("DISTINCT")?;
+        let spatial = SpatialAggregate::named(iri.as_str());
+        if distinct || spatial.is_some() {
             let outer = self.begin_aggregate(first)?;
-            let argument = self.rest_of_arguments(open)?.into_iter().next();
-            let aggregate = Aggregate { function: AggregateFunction::Unknown(iri), argument, distinct: true };
+            let arguments = self.rest_of_arguments(open)?;
+            if spatial.is_some_and(|aggregate| !(1..=aggregate.arguments_max()).contains(&arguments.len())) {
+                return Err(first.wrong(format!("{} takes one geometry", short(first.text))));
+            }
+            let argument = arguments.into_iter().next();
+            let aggregate = Aggregate { function: AggregateFunction::Named(iri), argument, distinct };
             return self.end_aggregate(first, outer, aggregate);
         }
         let arguments = self.rest_of_arguments(open)?;

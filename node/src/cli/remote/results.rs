@@ -1,5 +1,6 @@
 //! Reads the result of a query from a response, row by row, so that a result of any size takes little memory.
 
+mod comment;
 mod json;
 
 use super::{Failure, Gateway};
@@ -21,6 +22,8 @@ const ROWS_WAITING_MAX: usize = 256;
 enum Part {
     Shape(Shape),
     Row(Row),
+    /// Why rows may be missing.
+    Notice(String),
     End,
     /// Why the result is incomplete.
     Broken(String),
@@ -31,6 +34,7 @@ pub struct Received {
     shape: Shape,
     parts: Receiver<Part>,
     has_ended: bool,
+    notice: Option<String>,
 }
 
 /// Gives the result in a response to `consume`, while it arrives.
@@ -64,7 +68,7 @@ pub async fn read<T>(
     });
     let consuming = async move {
         match parts.recv().await {
-            Some(Part::Shape(shape)) => consume(&mut Received { shape, parts, has_ended: false }).await,
+            Some(Part::Shape(shape)) => consume(&mut Received { shape, parts, has_ended: false, notice: None }).await,
             other => Err(incomplete(other)),
         }
     };
@@ -81,17 +85,19 @@ impl Results for Received {
     }
 
     async fn next(&mut self) -> Result<Option<Row>> {
-        if self.has_ended {
-            return Ok(None);
-        }
-        match self.parts.recv().await {
-            Some(Part::Row(row)) => Ok(Some(row)),
-            Some(Part::End) => {
-                self.has_ended = true;
-                Ok(None)
+        while !self.has_ended {
+            match self.parts.recv().await {
+                Some(Part::Row(row)) => return Ok(Some(row)),
+                Some(Part::Notice(notice)) => self.notice = Some(notice),
+                Some(Part::End) => self.has_ended = true,
+                other => return Err(incomplete(other)),
             }
-            other => Err(incomplete(other)),
         }
+        Ok(None)
+    }
+
+    fn notice(&self) -> Option<String> {
+        self.notice.clone()
     }
 }
 
@@ -113,11 +119,12 @@ fn parse(body: Body, is_graph: bool, is_compressed: bool, sender: &Sender<Part>)
     }
     send(Part::Shape(Shape::Graph))?;
     let options = Options { keeps_labels: true, ..Options::default() };
+    let (text, comment) = comment::noting(text);
     for quad in options.read_body(text, "result", Format::NTriples, 0, Allowance::new(u64::MAX, u64::MAX))? {
         let quad = quad.map_err(|error| anyhow!(error.message))?;
         send(Part::Row(quad.fact.map(Some).into()))?;
     }
-    Ok(())
+    comment.get().map_or(Ok(()), |notice| send(Part::Notice(notice.clone())))
 }
 
 /// The body of a response, for a thread that may block.

@@ -9,7 +9,7 @@ use crate::query::ViewData;
 use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Options, ScratchSpace, execute_fragment};
-use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Task};
+use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Task, UnusableValues};
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, in_database, request_text};
 use beam_wire::env::Control;
@@ -96,7 +96,8 @@ impl ViewService {
         let running = self.guard.running.begin(trace, text, None, control.clone());
         self.wait_for(at, call.deadline).await?;
         let memory_bytes_max = asked.scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
-        let limits = Limits { memory_bytes_max, rights: Rights::of(&asked.scope)?, control, ..Limits::default() };
+        let (rights, unusable) = (Rights::of(&asked.scope)?, asked.notices.then(UnusableValues::default));
+        let limits = Limits { memory_bytes_max, rights, control, unusable: unusable.clone(), ..Limits::default() };
         let (service, mut options) = (
             self.detached(),
             Options {
@@ -129,7 +130,12 @@ impl ViewService {
                 let chunk = match event {
                     Event::Head(shape) => ResultChunk::Head(shape),
                     Event::Rows(rows) => ResultChunk::Rows(rows),
-                    Event::End(summary) => ResultChunk::End { facts: summary.facts, plan: summary.plan },
+                    Event::End(summary) => {
+                        if let Some(notice) = unusable.as_ref().and_then(UnusableValues::notice) {
+                            out.emit(ResultChunk::Rows(notice.into_rows().into())).await;
+                        }
+                        ResultChunk::End { facts: summary.facts, plan: summary.plan }
+                    }
                 };
                 out.emit(chunk).await;
             }

@@ -34,7 +34,8 @@ enum Place {
     Point([f64; 2]),
     /// At least those that meet the box.
     Box([f64; 4]),
-    Always,
+    /// At least those that ask for other systems.
+    OtherSystem,
     Boxless,
 }
 
@@ -42,9 +43,10 @@ impl Place {
     fn is_in(self, window: &Window) -> bool {
         let meets = |own| window.boxes.iter().any(|bits| Bounds::from_bits(*bits).meets(&Bounds::around(own)));
         match self {
-            Place::Point([x, y]) => window.system != 0 || meets([x, y, x, y]),
-            Place::Box(own) => window.system != 0 || meets(own),
-            Place::Always => true,
+            Place::Point(_) | Place::Box(_) if window.system != 0 => window.has_other_systems(),
+            Place::Point([x, y]) => meets([x, y, x, y]),
+            Place::Box(own) => meets(own),
+            Place::OtherSystem => window.has_other_systems(),
             Place::Boxless => window.has_boxless,
         }
     }
@@ -59,9 +61,11 @@ fn object(chance: &mut StdRng) -> (Term, Place) {
         2 => {
             (literal(format!(r#"{{"type":"Point","coordinates":[{x},{y}]}}"#), "geoJSONLiteral"), Place::Point([x, y]))
         }
-        3 => (wkt(format!("<urn:system:{x}> POINT(0 0)")), Place::Always),
-        4 => (literal(format!("<gml:Point><gml:pos>{x} {y}</gml:pos></gml:Point>"), "gmlLiteral"), Place::Always),
-        5 => (wkt(format!("POINT({x} 1e999)")), Place::Always),
+        3 => (wkt(format!("<urn:system:{x}> POINT(0 0)")), Place::OtherSystem),
+        4 => {
+            (literal(format!("<gml:Point><gml:pos>{x} {y}</gml:pos></gml:Point>"), "gmlLiteral"), Place::Point([x, y]))
+        }
+        5 => (wkt(format!("POINT({x} 1e999)")), Place::Boxless),
         6 => (wkt(format!("POINT({x})")), Place::Boxless),
         7 => (wkt("POLYGON EMPTY".into()), Place::Boxless),
         8 => (model::term('o', chance.random_range(0..50)), Place::Boxless),
@@ -79,7 +83,9 @@ fn window(chance: &mut StdRng) -> Window {
         Bounds::around([x, y, x + size, y + size]).to_bits()
     };
     let boxes = (0..count).map(&mut bounds).collect();
-    Window { system: u64::from(chance.random_ratio(1, 8)), boxes, has_boxless: chance.random_ratio(1, 4) }
+    // The last key is one of release 0.2.0.
+    let system = [0, 0, 0, 0, 0, 0, 1, u64::MAX][chance.random_range(0..8)];
+    Window { system, boxes, has_boxless: chance.random_ratio(1, 4) }
 }
 
 fn service(store: &Store, applier: &Applier, serves: &[Served]) -> ViewService {
@@ -132,7 +138,8 @@ async fn compare(
         }
         for term in terms {
             let place = places[&term];
-            let may_be_beside = matches!(place, Place::Box(_)) || data.frequent().has_object(&term);
+            let may_be_beside =
+                matches!(place, Place::Box(_) | Place::OtherSystem) || data.frequent().has_object(&term);
             assert!(range.contains(term.point()) && (place.is_in(window) || may_be_beside), "{term:?} in {window:?}");
         }
     }

@@ -17,15 +17,19 @@ const IN_WINDOW: &str = "json p43 park swapped";
 
 /// The topology has no other views than the stored ones, so their files give all answers.
 #[test]
-fn the_data_opens_and_its_indexes_are_not_built_again() {
+fn the_data_opens_and_only_its_spatial_indexes_are_built_again() {
     let home = Home::of_topology(&FORMAT_4.file("topology.toml"));
     FORMAT_4.unpack("beam-data.tar.zst", home.path());
     let stored = index_files(&home);
     let mut cluster = home.start();
 
-    let listed = json(&home.succeeds(&["index", "list", "--output", "json"]));
+    assert_searches_find_their_places(&home);
     let is_on_disk = |index: &&Value| index["percent"] == 100 && index["bytes"].as_u64() > Some(0);
-    assert_eq!(listed["indexes"].as_array().unwrap().iter().filter(is_on_disk).count(), 4, "{listed}");
+    let ready = || {
+        let listed = json(&home.succeeds(&["index", "list", "--output", "json"]));
+        listed["indexes"].as_array().unwrap().iter().filter(is_on_disk).count()
+    };
+    beam_testbed::eventually("all indexes are on disk").sees_blocking(ready, |count| *count == 4).unwrap();
     let plan = home.succeeds(&["query", "--explain", &select(&intersecting("geo:asWKT", WINDOW))]);
     assert!(plan.contains("spatial index"), "{plan}");
     assert_content(&home);
@@ -38,8 +42,9 @@ fn the_data_opens_and_its_indexes_are_not_built_again() {
     home.succeeds(&["verify", "--scan"]);
 
     cluster.stop().unwrap();
-    assert!(!stored.is_empty());
-    assert_eq!(index_files(&home), stored);
+    let now = index_files(&home);
+    let kept = stored.iter().filter(|(path, time)| now.get(*path) == Some(time)).count();
+    assert!(0 < kept && kept < stored.len() && now.len() == stored.len(), "{stored:#?} have become {now:#?}");
 }
 
 #[test]
@@ -108,7 +113,8 @@ fn assert_searches_find_their_places(home: &beam_testbed::Home) {
 
     let projected = "'<http://www.opengis.net/def/crs/EPSG/0/3857> POINT(500000 600000)'^^geo:wktLiteral";
     assert_eq!(found(&intersecting("ex:outline", projected)), "projected");
-    fails(&run(&intersecting("ex:drawing", WINDOW)), 1, &["GML"]);
+    assert_eq!(found(&intersecting("ex:outline", "'BOX(4.4 5.3,4.6 5.5)'^^geo:wktLiteral")), "projected");
+    assert_eq!(found("?s ex:drawing ?shape FILTER(geof:sfEquals(?shape, ''^^geo:wktLiteral))"), "unserved");
 }
 
 fn intersecting(predicate: &str, geometry: &str) -> String {

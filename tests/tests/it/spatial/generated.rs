@@ -150,6 +150,29 @@ fn queries() -> Vec<(String, Index)> {
         nearest(&format!(":inland :centre ?c . {shapes}"), "?c", 5),
         format!("SELECT ?a {{ ?a geo:sfWithin {inland} }}"),
         "SELECT ?a { :inland geo:sfContains ?a }".into(),
+        selected(format!("geof:sfWithin(?w, {inland}) = true")),
+        selected(format!("xsd:boolean(geof:sfWithin(?w, {inland}))")),
+        format!("SELECT * {{ {shapes} BIND(geof:sfWithin(?w, {inland}) AS ?in) FILTER(true = ?in) }}"),
+        // These numbers are less than the distances from which they are rounded.
+        selected(format!("xsd:integer(geof:distance(?w, {centre}, uom:kilometre)) <= 55")),
+        selected(format!("ROUND(geof:metricDistance(?w, {centre}) / 40000) * 2 <= 2")),
+        format!(
+            "SELECT * {{ {shapes} BIND(geof:metricDistance(?w, {centre}) AS ?m) BIND(FLOOR(?m / 1e5) AS ?k) FILTER(?k < 1) }}"
+        ),
+        format!(
+            "SELECT ?g {{ {shapes} BIND(FLOOR(geof:metricDistance(?w, {centre}) / 5e4) AS ?d) FILTER(BOUND(?d)) }} ORDER BY ?d ?g LIMIT 4"
+        ),
+        format!("SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} }} FILTER(geof:sfWithin(?w, {inland})) }}"),
+        format!("SELECT * {{ {shapes} OPTIONAL {{ ?p geo:hasGeometry ?g }} FILTER(geof:sfWithin(?w, {inland})) }}"),
+        format!(
+            "SELECT * {{ ?p :kind ?k OPTIONAL {{ ?p geo:hasGeometry/geo:asWKT ?w FILTER(?k != 2) }} \
+             BIND(geof:metricDistance(?w, {centre}) AS ?d) FILTER(?d < 90000) }}"
+        ),
+        format!(
+            "SELECT * {{ ?p geo:hasGeometry ?g FILTER EXISTS {{ {shapes} FILTER(geof:sfWithin(?w, {inland})) }} }}"
+        ),
+        selected(format!("geof:sfIntersects(?w, {})", wkt("SRID=25832;BOX(540000 5480000,600000 5600000)"))),
+        selected(format!("geof:metricDistance(?w, {}) < 60000", wkt("SRID=25832;POINT(570000 5540000)"))),
     ];
     let others = [
         selected(format!("geof:sfDisjoint(?w, {inland})")),
@@ -167,6 +190,14 @@ fn queries() -> Vec<(String, Index)> {
         format!(
             "SELECT ?g {{ {shapes} FILTER(STRSTARTS(STR(?w), 'POINT(')) }} ORDER BY (geof:metricDistance(?w, {centre})) LIMIT 9"
         ),
+        format!(
+            "SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} }} FILTER(COALESCE(geof:sfWithin(?w, {inland}), true)) }}"
+        ),
+        format!(
+            "SELECT * {{ ?p :kind 0 OPTIONAL {{ ?p geo:asWKT ?w }} OPTIONAL {{ ?p geo:hasGeometry/geo:asWKT ?w }} FILTER(geof:sfIntersects(?w, {})) }}",
+            window(0.0, -90.0, 180.0, 90.0)
+        ),
+        selected(format!("geof:sfWithin(?w, {inland}) = false")),
         "SELECT * { ?r a :Region . ?p :kind 0 ; geo:sfIntersects ?r }".into(),
     ];
     used.map(|query| (query, Index::Used)).into_iter().chain(others.map(|query| (query, Index::MayBeUsed))).collect()
@@ -217,6 +248,14 @@ fn serialization(env: &Env, number: usize) -> String {
         6..=8 => wkt(&format!("LINESTRING({x} {y}, {x2} {})", if y == y2 { y - y.signum() / 4.0 } else { y2 })),
         9 | 10 => window(x.min(179.5), y.min(89.5), x.min(179.5) + 0.5, y.min(89.5) + 0.5),
         11 => wkt(&format!("MULTIPOINT(({x} {y}), ({x2} {y2}))")),
+        12 => format!("'<gml:Point><gml:pos>{x} {y}</gml:pos></gml:Point>'^^geo:gmlLiteral"),
+        13 | 14 => wkt(&format!(
+            "SRID=25832;POINT({} {})",
+            570_000.0 + (x - longitude) * 7e4,
+            5_540_000.0 + (y - latitude) * 1e5
+        )),
+        15 if number < PLACES => wkt(&format!("<urn:moon> POINT({x} {y})")),
+        15 => wkt(&format!("SRID=25832;BOX(-9e6 0,{} 9e6)", 570_000 + number)),
         _ => wkt(&format!("POINT({x} {y})")),
     };
     format!("geo:asWKT {object}")

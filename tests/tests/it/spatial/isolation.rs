@@ -1,19 +1,20 @@
-//! An index hides no failure, shows no fact that the caller may not read, and keeps transactions serializable.
+//! An index hides no notice, shows no fact that the caller may not read, and keeps transactions serializable.
 
-use super::{AS_WKT, GML, PREFIXES, add_index, analysis, fails, finds, run, statement, window, wkt, write};
+use super::{AS_WKT, PREFIXES, add_index, analysis, finds, names_one, notice_of, run, statement, window, wkt, write};
 use anyhow::{Result, ensure};
-use beam_client::{Client, GraphSet, Position, Scope, Statement};
+use beam_client::{Client, GraphSet, Notice, Position, Scope, Statement};
 use beam_wire::Code;
 use futures::future::try_join_all;
 
 #[test]
-fn an_index_keeps_failures_rights_databases_and_transactions() {
+fn an_index_keeps_notices_rights_databases_and_transactions() {
     for partitions in [1, 2] {
         run(partitions, async |_cluster, admin| {
             let row = String::from_iter((0..40).map(|x| format!(":p{x} geo:asWKT {} . ", point(x))));
             write(&admin, &format!("INSERT DATA {{ {row} }}")).await?;
             admin.set_spatial_relations(true).await?;
-            Box::pin(failures_are_alike(&admin)).await?;
+            Box::pin(notices_are_alike(&admin)).await?;
+            Box::pin(updates_have_notices(&admin)).await?;
             Box::pin(rights_hold(&admin)).await?;
             Box::pin(databases_are_separate(&admin)).await?;
             Box::pin(transactions_conflict(&admin)).await?;
@@ -37,43 +38,58 @@ fn select(pattern: &str) -> Statement {
 }
 
 /// Leaves the index defined.
-async fn failures_are_alike(admin: &Client) -> Result<()> {
-    let projected = wkt("<http://www.opengis.net/def/crs/EPSG/0/27700> POINT(530000 180000)");
-    write(
-        admin,
-        &format!(
-            "INSERT DATA {{ GRAPH :gml {{ :odd geo:asWKT {GML} }} GRAPH :grid {{ :odd geo:asWKT {projected} }} }}"
-        ),
-    )
-    .await?;
+async fn notices_are_alike(admin: &Client) -> Result<()> {
+    let odd = [
+        ("kml", "'<Point/>'^^geo:kmlLiteral".to_owned(), "KML"),
+        ("moon", wkt("<http://www.wikidata.org/entity/Q405> POINT(3 0)"), "Q405"),
+        ("text", "'POINT(3 0)'".into(), "is no geometry"),
+    ];
+    let graphs = odd.iter().map(|(graph, object, _)| format!("GRAPH :{graph} {{ :odd geo:asWKT {object} }} "));
+    write(admin, &format!("INSERT DATA {{ {} :site :centre {} }}", String::from_iter(graphs), point(3))).await?;
+
     let distance = format!("geof:metricDistance(?w, {})", point(3));
-    let queries = |graph: &str, guard: &str| {
+    let queries = |graph: &str| {
         let from = format!("SELECT ?s FROM <urn:x-arq:DefaultGraph> FROM :{graph}");
         [
-            format!("{from} {{ {} {guard} }}", at(3)),
-            format!("{from} {{ {guard} ?s geo:asWKT ?w FILTER({distance} < 1000) }}"),
-            format!("{from} {{ ?s geo:asWKT ?w {guard} }} ORDER BY ({distance}) LIMIT 1"),
+            format!("{from} {{ {} }}", at(3)),
+            format!("{from} {{ ?s geo:asWKT ?w FILTER({distance} < 1000) }}"),
+            format!("{from} {{ ?s geo:asWKT ?w BIND({distance} AS ?d) FILTER(BOUND(?d)) }} ORDER BY ?d LIMIT 1"),
+            format!("{from} {{ :site :centre ?c . ?s geo:asWKT ?w FILTER(geof:sfEquals(?c, ?w)) }}"),
+            format!("{from} {{ ?s geo:sfEquals {} }}", point(3)),
         ]
     };
-    let by_datatype = "FILTER(DATATYPE(?w) = geo:wktLiteral)";
-    let by_system = "FILTER(!CONTAINS(STR(geof:getSRID(?w)), '27700'))";
-    let messages = async || {
-        let mut messages = Vec::new();
-        for (graph, words, guard) in [("gml", "GML", by_datatype), ("grid", "27700", by_system)] {
-            for query in queries(graph, "") {
-                messages.push(fails(admin, &statement(&query), words).await?);
-            }
-            for query in queries(graph, guard) {
-                finds(admin, &statement(&query), "p3").await?;
+    let notices = async || {
+        let mut notices = Vec::new();
+        for (graph, _, words) in &odd {
+            for query in queries(graph) {
+                let notice = notice_of(admin, &statement(&query), "p3").await?;
+                ensure!(names_one(notice.as_ref(), words), "{query}: {notice:?}");
+                notices.push(notice);
             }
         }
-        anyhow::Ok(messages)
+        for query in queries("none") {
+            ensure!(notice_of(admin, &statement(&query), "p3").await?.is_none(), "{query}");
+        }
+        notices.push(admin.unusable_geometries(AS_WKT).await?);
+        anyhow::Ok(notices)
     };
 
-    let without_index = messages().await?;
+    let without_index = notices().await?;
+    ensure!(matches!(without_index.last(), Some(Some(Notice::UnusableGeometries { count: 3, .. }))));
     add_index(admin, AS_WKT).await?;
-    let with_index = messages().await?;
+    let with_index = notices().await?;
     ensure!(with_index == without_index, "{with_index:#?} instead of {without_index:#?}");
+    Ok(())
+}
+
+async fn updates_have_notices(admin: &Client) -> Result<()> {
+    let update = statement(&format!("INSERT {{ ?s :is :near }} WHERE {{ GRAPH :moon {{ {} }} }}", at(3)));
+    let report = admin.update_with_report(&update, None, true).await?;
+    ensure!(names_one(report.notice.as_ref(), "Q405"), "{report:?}");
+
+    let transaction = admin.begin().await?;
+    ensure!(names_one(transaction.update_statement(&update).await?.as_ref(), "Q405"));
+    ensure!(transaction.update(&format!("{PREFIXES} INSERT DATA {{ :a :b :c }}")).await?.is_none());
     Ok(())
 }
 
@@ -91,8 +107,11 @@ async fn rights_hold(admin: &Client) -> Result<()> {
     let nearest =
         format!("SELECT ?s {{ ?s geo:asWKT ?w }} ORDER BY (geof:metricDistance(?w, {})) ?s LIMIT 2", point(3));
 
-    fails(admin, &select(&format!("GRAPH :gml {{ {} }}", at(3))), "GML").await?;
-    finds(admin, &confined(select(&format!("GRAPH :gml {{ {} }}", at(3)))), "").await?;
+    let joined = select(":site :centre ?c . ?s geo:asWKT ?w FILTER(geof:sfEquals(?c, ?w))");
+    for hiding in [select(&at(3)), joined] {
+        ensure!(notice_of(admin, &confined(hiding), "known, p3").await?.is_none(), "a notice shows a hidden value");
+    }
+    finds(admin, &confined(select(&format!("GRAPH :kml {{ {} }}", at(3)))), "").await?;
     finds(admin, &confined(select(&at(3))), "known, p3").await?;
     finds(admin, &confined(select(&format!("GRAPH ?g {{ {} }}", at(3)))), "known").await?;
     finds(admin, &confined(select(&format!("?s geo:sfEquals {}", point(3)))), "known, p3").await?;
@@ -151,7 +170,8 @@ async fn deep_collections_stop_nothing(admin: &Client) -> Result<()> {
     write(admin, &format!("INSERT DATA {{ GRAPH :deep {{ :abyss geo:asWKT {nested} }} }}")).await?;
     // Views write and index a file meanwhile.
     admin.env().sleep(beam_tests::seconds(10)).await;
-    fails(admin, &select(&format!("GRAPH :deep {{ {} }}", at(20))), "deep").await?;
+    let notice = notice_of(admin, &select(&format!("GRAPH :deep {{ {} }}", at(20))), "").await?;
+    ensure!(names_one(notice.as_ref(), "deep"), "{notice:?}");
     finds(admin, &select(&at(3)), "p3").await?;
     ensure!(analysis(admin, &select(&at(3)), Position::Latest).await?.contains("spatial index"));
     Ok(())

@@ -8,7 +8,7 @@ mod isolation;
 mod relations;
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Client, Position, Statement};
+use beam_client::{Client, Notice, Position, Statement};
 use beam_node::demo::checks::until_serving;
 use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_tests::{SimCluster, seconds, with_large_stack};
@@ -22,7 +22,7 @@ const PATIENCE: Duration = seconds(90);
 const AS_WKT: &str = "http://www.opengis.net/ont/geosparql#asWKT";
 const PREFIXES: &str = "PREFIX : <x:> PREFIX geo: <http://www.opengis.net/ont/geosparql#>
     PREFIX geof: <http://www.opengis.net/def/function/geosparql/> PREFIX uom: <http://www.opengis.net/def/uom/OGC/1.0/>
-    PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#>";
+    PREFIX xsd: <http://www.w3.org/2001/XMLSchema#> PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#>";
 const GML: &str = "'<gml:Point><gml:pos>1 1</gml:pos></gml:Point>'^^geo:gmlLiteral";
 
 /// Runs a story on a cluster with tiny sizes, and with an admin.
@@ -103,6 +103,17 @@ async fn finds(client: &Client, statement: &Statement, expected: &str) -> Result
     let found = answer(client, statement, Position::Latest).await.with_context(|| query.to_owned())?.join(", ");
     ensure!(found == expected, "{query} finds `{found}` instead of `{expected}`");
     Ok(())
+}
+
+/// Checks the rows of a query, and returns its notice.
+async fn notice_of(client: &Client, statement: &Statement, expected: &str) -> Result<Option<Notice>> {
+    finds(client, statement, expected).await?;
+    Ok(client.query_statement(statement, Position::Latest).await?.all_with_notice().await?.1)
+}
+
+/// Whether a notice counts one value, and has these words.
+fn names_one(notice: Option<&Notice>, words: &str) -> bool {
+    matches!(notice, Some(Notice::UnusableGeometries { count: 1, example }) if example.contains(words))
 }
 
 /// Checks that a query fails with these words, and returns the message.

@@ -1,7 +1,8 @@
 //! Relations as predicates, with the setting `spatial-relations`.
 
 use super::{
-    AS_WKT, GML, PREFIXES, add_index, analysis, fails, finds, is_in_share, run, statement, window, wkt, write,
+    AS_WKT, GML, PREFIXES, add_index, analysis, fails, finds, is_in_share, names_one, notice_of, run, statement,
+    window, wkt, write,
 };
 use anyhow::{Result, ensure};
 use beam_client::{Client, Inference, Position, Statement};
@@ -113,24 +114,24 @@ async fn patterns(admin: &Client, stage: usize) -> Result<()> {
 }
 
 async fn what_is_refused(admin: &Client) -> Result<()> {
-    write(
-        admin,
-        &format!("INSERT DATA {{ GRAPH :old {{ :ruin geo:hasDefaultGeometry :ruinG . :ruinG geo:asGML {GML} }} }}"),
-    )
-    .await?;
-    let point = wkt("POINT(5 5)");
-    let guarded = format!("GRAPH :old {{ ?x geo:sfIntersects {point} }} VALUES ?x {{ :park :bench :well }}");
-    finds(admin, &select(&guarded), "").await?;
+    let ruins = format!(
+        ":ruin geo:hasDefaultGeometry :ruinG . :ruinG geo:asGML {GML} . :lost geo:asKML '<a/>'^^geo:kmlLiteral"
+    );
+    write(admin, &format!("INSERT DATA {{ GRAPH :old {{ {ruins} }} }}")).await?;
+    let point = wkt("POINT(1 1)");
+    let notice =
+        notice_of(admin, &select(&format!("GRAPH :old {{ ?x geo:sfIntersects {point} }}")), "ruin, ruinG").await?;
+    ensure!(names_one(notice.as_ref(), "KML"), "{notice:?}");
+
     for (pattern, words) in [
-        (&*format!("GRAPH :old {{ ?x geo:sfIntersects {point} }}"), "GML"),
-        (&format!("GRAPH :old {{ :ruin geo:sfDisjoint {point} }}"), "GML"),
         ("?x geo:sfWithin 'POINT(5 5)'", "wktLiteral"),
         ("?x geo:sfWithin+ :park", "one pattern for each step"),
         (&format!("?x geo:sfContains ?y VALUES ?y {{ {point} }}"), "before the relation"),
         ("?x geof:sfWithin :park", "is no predicate"),
         ("?x :at ?w FILTER(geo:sfWithin(?w, ?w))", "prefix geof:"),
         ("?x :at ?w FILTER(geof:sfWithn(?w, ?w))", "sfWithin"),
-        ("SELECT (geof:aggUnion(?w) AS ?x) { ?y :at ?w }", "GROUP_CONCAT"),
+        ("SELECT (geof:aggUnion(?w, 1) AS ?x) { ?y :at ?w }", "takes one geometry"),
+        ("SELECT (geof:aggUnio(DISTINCT ?w) AS ?x) { ?y :at ?w }", "aggUnion"),
     ] {
         fails(admin, &select(pattern), words).await?;
     }
@@ -148,6 +149,19 @@ async fn inference(admin: &Client) -> Result<()> {
     finds(admin, &waters, "").await?;
     admin.set_inference(Inference::Rdfs).await?;
     finds(admin, &waters, "fog, pond").await?;
+
+    let drawn = format!(
+        ":drawnAs rdfs:subPropertyOf geo:asWKT . :sketch :drawnAs {0} . :mark geo:asWKT {0}",
+        wkt("POINT(70 70)")
+    );
+    let others = String::from_iter((0..200).map(|n| format!(":far geo:asWKT {} . ", wkt(&format!("POINT(-{n} -70)")))));
+    write(admin, &format!("INSERT DATA {{ {others} {drawn} . :probe :at {} }}", wkt("BOX(69 69,71 71)"))).await?;
+    for (before, window) in [("", wkt("BOX(69 69,71 71)")), (":probe :at ?b .", "?b".into())] {
+        let query = select(&format!("{before} ?x geo:asWKT ?w FILTER(geof:sfWithin(?w, {window}))"));
+        finds(admin, &query, "mark, sketch").await?;
+        let plan = analysis(admin, &query, Position::Latest).await?;
+        ensure!(plan.contains("spatial index"), "{plan}");
+    }
     admin.set_inference(Inference::None).await?;
     Ok(())
 }

@@ -152,7 +152,7 @@ impl Rewrite {
             let name = NamedNode::new_unchecked(self.name());
             let start = move || Box::new(Accumulating(own.start())) as Box<_>;
             self.evaluator = take(&mut self.evaluator).with_custom_aggregate_function(name.clone(), start);
-            aggregate.function = AggregateFunction::Unknown(name);
+            aggregate.function = AggregateFunction::Named(name);
         }
         let argument = aggregate.argument.as_mut().filter(|argument| !matches!(argument, E::Variable(_)))?;
         let variable = Variable::new_unchecked(self.name());
@@ -173,7 +173,7 @@ impl AggregateFunctionAccumulator for Accumulating {
     }
 
     fn finish(&mut self) -> Option<Term> {
-        self.0.finish().map(marked)
+        self.0.finish(&Unlimited).unwrap().map(marked)
     }
 }
 

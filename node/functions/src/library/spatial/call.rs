@@ -88,22 +88,22 @@ impl SpatialCall {
     }
 
     /// Refuses a constant geometry with which the call has a value in no row, such as an empty one in a distance.
-    pub fn check_constant(&self, geometry: &Geometry) -> Result<(), Error> {
-        if matches!(self.operation, Operation::Distance) && geometry.is_empty() {
+    pub fn check_constant(&self, geometry: &Geometry, budget: &dyn crate::Budget) -> Result<(), Error> {
+        if !matches!(self.operation, Operation::Distance) {
+            return Ok(());
+        }
+        if geometry.is_empty() {
             let name = self.name;
             return Err(Error::Refused(format!(
                 "a constant of {name} is an empty geometry, which has no distance: write a geometry that has a point"
             )));
         }
-        Ok(())
-    }
-
-    /// Whether the arguments after the geometries are valid.
-    pub fn accepts(&self, rest: &[Cell<'_>]) -> bool {
-        rest.first().is_none_or(|cell| self.operation.expected_instead_of(cell).is_none())
+        Ok(geometry.check_measurable(&Lent(budget))?)
     }
 
     /// The result for one row. `rest` has the arguments after the geometries, constants included.
+    ///
+    /// [`Error::Refused`] and [`Error::TooLarge`] say why these arguments cannot be used.
     pub fn evaluate(
         &self,
         geometries: &[&Geometry],
@@ -134,21 +134,11 @@ impl SpatialCall {
         }
     }
 
-    /// The result for arguments that are not parsed yet. An invalid argument wins over one that is not supported.
+    /// The result for arguments that are not parsed yet.
     pub(crate) fn evaluate_cells(&self, arguments: &[Cell<'_>], cx: &dyn Context) -> Result<Cell<'static>, Error> {
         let (geometries, rest) = arguments.split_at(self.geometries());
-        if !self.accepts(rest) {
-            return Err(Error::Type);
-        }
-        let first = geometry_of(&geometries[0], cx);
-        match (first, geometries.get(1)) {
-            (Err(error @ (Error::Type | Error::Stopped)), _) => Err(error),
-            (first, None) => self.evaluate(&[&first?], rest, cx),
-            (first, Some(second)) => match geometry_of(second, cx) {
-                Err(error @ (Error::Type | Error::Stopped)) => Err(error),
-                second => self.evaluate(&[&first?, &second?], rest, cx),
-            },
-        }
+        let geometries = geometries.iter().map(|cell| geometry_of(cell, cx)).collect::<Result<Vec<_>, _>>()?;
+        self.evaluate(&Vec::from_iter(&geometries), rest, cx)
     }
 
     fn measured(
@@ -165,7 +155,11 @@ impl SpatialCall {
         let number = finite(&rest[0]).or_type_error()?;
         let unit = self.unit(rest, Quantity::Radius)?;
         let radius = number * unit.size(Quantity::Radius).or_type_error()?;
-        let buffer = if let Unit::Length(_) = unit { Geometry::metric_buffer } else { Geometry::buffer };
+        let buffer = match unit {
+            Unit::Length(_) => Geometry::metric_buffer,
+            Unit::Angle(_) => Geometry::buffer_in_degrees,
+            Unit::Area(_) | Unit::Coordinate => Geometry::buffer,
+        };
         Ok(buffer(geometry, radius, budget)?)
     }
 
@@ -229,7 +223,7 @@ fn cell(term: &Term) -> Cell<'_> {
 }
 
 fn unwritable(format: &str) -> Error {
-    Error::Refused(format!("Beam does not write geometries as {format}: use geof:asWKT or geof:asGeoJSON"))
+    Error::Refused(format!("Beam does not write geometries as {format}: use geof:asWKT, geof:asGeoJSON or geof:asGML"))
 }
 
 fn pattern(cell: &Cell<'_>) -> Option<Pattern> {

@@ -1,43 +1,72 @@
 //! Geometries as terms, and the budget and the errors of `beam_geo` as those of this crate.
 
-use crate::budget::{Budget, Error, OrTypeError, Stopped, check_term};
+use crate::budget::{Budget, Error, Stopped, Unusable, check_term};
 use crate::values::{Cell, Number};
 use beam_geo::{Format, Geometry};
 use oxrdf::vocab::xsd;
 use oxrdf::{Literal, NamedNodeRef, Term, TermRef};
+use std::fmt::Display;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 /// The characters of a term that a message quotes.
 const QUOTED_CHARACTERS: usize = 100;
 
-/// Reads the geometry of a row. A term that is no valid geometry is [`Error::Type`], and one that Beam does not support is
-/// [`Error::Refused`].
+/// What to write in place of an IRI or a blank node.
+const LITERAL_WANTED: &str = "pass a literal, such as the object of geo:asWKT or \"POINT(2.35 48.86)\"^^geo:wktLiteral";
+
+/// Reads the geometry of a row. A term that is no geometry, or none that Beam supports, is noted in the budget, and is [`Error::Type`].
 #[inline]
 pub fn geometry_of(cell: &Cell<'_>, budget: &dyn Budget) -> Result<Geometry, Error> {
-    let literal = cell.literal().or_type_error()?;
-    let with_literal = |reason| format!("{reason}. The literal is {}", quoted(literal.into()));
-    Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget)).map_err(|error| match error {
-        beam_geo::Error::Unsupported(reason) => Error::Refused(with_literal(reason)),
-        beam_geo::Error::TooLarge(reason) => Error::TooLarge(with_literal(reason)),
-        other => other.into(),
-    })
+    let read = match cell.literal() {
+        Some(literal) => Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget)),
+        None => Err(beam_geo::Error::Invalid(format!("the value is no geometry: {LITERAL_WANTED}"))),
+    };
+    read.map_err(|error| unusable_cell(cell, &error, budget))
+}
+
+#[cold]
+fn unusable_cell(cell: &Cell<'_>, error: &beam_geo::Error, budget: &dyn Budget) -> Error {
+    if *error == beam_geo::Error::Stopped {
+        return Error::Stopped;
+    }
+    budget.note_unusable(match cell.term() {
+        Some(term) => Unusable::of(term, error),
+        None => Unusable::of(cell.clone().into_term().as_ref(), error),
+    });
+    Error::Type
+}
+
+impl Unusable {
+    /// A term, with the reason why it cannot be used.
+    pub fn of(term: TermRef<'_>, reason: &dyn Display) -> Unusable {
+        Unusable::keyed(term, format!("{}: {reason}", quoted(term)))
+    }
+
+    /// A value whose term is not at hand.
+    pub fn for_reason(reason: &str) -> Unusable {
+        Unusable::keyed(reason, format!("a geometry: {reason}"))
+    }
+
+    /// The message becomes one line, because it is shown in terminals and written into comments.
+    fn keyed(value: impl Hash, message: String) -> Unusable {
+        let key = BuildHasherDefault::<DefaultHasher>::default().hash_one(value);
+        let is_unprintable = |letter: char| letter.is_control() || matches!(letter, '\u{fffe}' | '\u{ffff}');
+        Unusable { key, message: message.replace(is_unprintable, " ") }
+    }
 }
 
 /// Reads a constant of a query. A term that is no valid geometry is [`Error::Refused`], with the reason.
 pub fn constant_geometry(term: &Term, budget: &dyn Budget) -> Result<Geometry, Error> {
     let refused =
         |reason: &str| Error::Refused(format!("the constant {} is no geometry: {reason}", quoted(term.as_ref())));
-    match term {
-        Term::Literal(literal) if Geometry::is_datatype(literal.datatype().as_str()) => {
-            Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget)).map_err(|error| match error {
-                beam_geo::Error::Invalid(reason) => refused(&reason),
-                other => other.into(),
-            })
+    let Term::Literal(literal) = term else { return Err(refused(LITERAL_WANTED)) };
+    Geometry::read(literal.value(), literal.datatype().as_str(), &Lent(budget)).map_err(|error| match error {
+        beam_geo::Error::Invalid(_) if !Geometry::is_datatype(literal.datatype().as_str()) => {
+            refused("give it the datatype ^^geo:wktLiteral, ^^geo:geoJSONLiteral or ^^geo:gmlLiteral, spelt just so")
         }
-        Term::Literal(_) => {
-            Err(refused("give it the datatype ^^geo:wktLiteral or ^^geo:geoJSONLiteral, spelt just so"))
-        }
-        _ => Err(refused("pass a literal, such as the object of geo:asWKT or \"POINT(2.35 48.86)\"^^geo:wktLiteral")),
-    }
+        beam_geo::Error::Invalid(reason) => refused(&reason),
+        other => other.into(),
+    })
 }
 
 /// The beginning of a term, for a message.

@@ -1,14 +1,18 @@
 //! The functions of GeoSPARQL 1.1. `beam_geo` computes them; this module reads their arguments and writes their results.
 //!
-//! An invalid geometry, and an operation without a value, is an error of SPARQL. A valid argument that Beam does not support fails the
-//! query, because an error inside of a FILTER would only drop the row. The aggregates of GeoSPARQL are missing.
+//! An operation without a value is an error of SPARQL. So is a geometry of a row that is invalid or not supported, which is also
+//! [noted](crate::Budget::note_unusable), because an error inside of a FILTER only drops the row. A constant that cannot be used
+//! fails the query.
 
+mod aggregate;
 mod call;
 mod literals;
 mod units;
 
+pub(crate) use aggregate::Geometries;
+pub use aggregate::SpatialAggregate;
 pub use call::{Operation, Reach, SpatialCall};
-pub use literals::{constant_geometry, geometry_of};
+pub use literals::{Lent, constant_geometry, geometry_of};
 
 use crate::Name;
 use crate::function::{Function, Implementation};
@@ -107,22 +111,17 @@ pub static CONSTRUCTIONS: &[Function] = &[
     entry(iri!(geof: "difference"), 2..=2, SETS, Combine(Geometry::difference)),
     entry(iri!(geof: "symDifference"), 2..=2, SETS, Combine(Geometry::sym_difference)),
     entry(iri!(geof: "geometryN"), 2..=2, "a member of a collection, counted from 1", Operation::Member),
-    entry(
-        iri!(geof: "transform"),
-        2..=2,
-        "the geometry in CRS84 or EPSG:4326, if it is in one of these",
-        Operation::Transform,
-    ),
+    entry(iri!(geof: "transform"), 2..=2, "the geometry in another reference system", Operation::Transform),
     entry(iri!(geof: "asWKT"), 1..=1, WRITTEN, Write(Format::Wkt)),
     entry(iri!(geof: "asGeoJSON"), 1..=1, WRITTEN, Write(Format::GeoJson)),
-    entry(iri!(geof: "asGML"), 1..=2, REFUSED, Refuse("GML")),
+    entry(iri!(geof: "asGML"), 1..=2, "the geometry in GML 3.2, whatever profile is named", Write(Format::Gml)),
     entry(iri!(geof: "asDGGS"), 1..=2, REFUSED, Refuse("DGGS")),
     entry(iri!(geof: "asKML"), 1..=1, REFUSED, Refuse("KML")),
 ];
 
 pub static ACCESSORS: &[Function] = &[
     fact(iri!(geof: "getSRID"), "the reference system, as an `xsd:anyURI`", |geometry| {
-        Some(any_uri(geometry.system().iri().into()))
+        Some(any_uri(geometry.system().iri()))
     }),
     fact(iri!(geof: "geometryType"), "the class of Simple Features, such as `sf:Polygon`, as an `xsd:anyURI`", class),
     fact(
@@ -194,5 +193,5 @@ fn count(number: usize) -> Option<Cell<'static>> {
 fn extremes(geometry: &Geometry) -> Option<[[f64; 2]; 2]> {
     let extent = geometry.extent()?;
     let (x, y) = ([extent.min().x, extent.max().x], [extent.min().y, extent.max().y]);
-    Some(if geometry.system().has_latitude_first() { [y, x] } else { [x, y] })
+    Some(if geometry.system().has_y_first() { [y, x] } else { [x, y] })
 }

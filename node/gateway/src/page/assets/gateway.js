@@ -8,7 +8,7 @@ import { askForToken, renewToken, token } from "./token.js";
 /**
  * @typedef {{text: string, type: string, version: string | null, notice: string | null, isTruncated: boolean}} Answer
  * @typedef {{text: string, at: string, union?: boolean, infer?: boolean}} Request Without these two, the settings decide.
- * @typedef {{at?: string, union?: boolean, infer?: boolean, accept?: string, format?: string, timeoutS?: number, mibMax?: number, signal?: AbortSignal}} Options
+ * @typedef {{at?: string, union?: boolean, infer?: boolean, accept?: string, format?: string, timeoutS?: number, mibMax?: number, notice?: boolean, signal?: AbortSignal}} Options
  * @typedef {{after: string, until: string, graph?: string, subject?: string}} Span The changes between two versions.
  * @typedef {"refuse" | "skip" | "force"} OnConflict
  */
@@ -81,8 +81,8 @@ export async function query(text, options) {
 
 /** @type {(text: string, options: Options) => Promise<Response>} */
 export function queryResponse(text, options) {
-  const { at = "latest", union, infer, accept = PARSED_FORMATS, format, timeoutS, signal } = options;
-  const path = address("sparql", { at, "union-default-graph": union, infer, format, timeout: timeoutS, dialect });
+  const { at = "latest", union, infer, accept = PARSED_FORMATS, format, timeoutS, notice, signal } = options;
+  const path = address("sparql", { at, "union-default-graph": union, infer, format, timeout: timeoutS, notice, dialect });
   return send(path, { method: "POST", headers: { "Content-Type": QUERY, Accept: accept }, body: text, signal });
 }
 

@@ -87,6 +87,11 @@ function hintView(message, buttons) {
   return html("div", { class: "notice hint" }, html("p", {}, message), buttons);
 }
 
+/** @type {(result: {notice?: string}) => HTMLElement | undefined} Why rows may be missing. */
+export function noticeHint({ notice }) {
+  return notice ? hintView(notice) : undefined;
+}
+
 /** @type {(answer: import("./gateway.js").Answer) => HTMLElement | undefined} */
 export function tagHint({ notice }) {
   if (notice !== "language_case") return undefined;

@@ -9,7 +9,7 @@ import { Editor } from "./editor.js";
 import { EXAMPLES, drawExamples, isExample } from "./examples.js";
 import { count, duration } from "./format.js";
 import { emptiedBy, query, update } from "./gateway.js";
-import { emptyHint, recentHint, tagHint } from "./hints.js";
+import { emptyHint, noticeHint, recentHint, tagHint } from "./hints.js";
 import { remember, startHistory } from "./history.js";
 import { isUpdate } from "./lexer.js";
 import { planView } from "./plan.js";
@@ -172,13 +172,13 @@ async function runQuery(request, signal) {
   const start = performance.now();
   const waiting = new AbortController();
   if (at === "latest") advise(recentHint(readRecent, AbortSignal.any([signal, waiting.signal])), signal);
-  const answer = await query(text, { at, union, infer, signal });
+  const answer = await query(text, { at, union, infer, notice: true, signal });
   waiting.abort();
   fill(byId("advice"));
   const elapsed = duration(performance.now() - start);
   const result = parseResult(answer);
   learnPredicates(result.rows);
-  advise(tagHint(answer) ?? emptyHint(request, result, runWithUnion, signal), signal);
+  advise(noticeHint(result) ?? tagHint(answer) ?? emptyHint(request, result, runWithUnion, signal), signal);
   if (byId("version").hidden) byId("version").value = answer.version ?? "";
   const rows = `${answer.isTruncated ? "The first " : ""}${count(result.rows.length, result.kind)}`;
   return {

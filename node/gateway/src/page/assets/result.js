@@ -6,7 +6,7 @@ import { sleep } from "./poll.js";
 
 /**
  * @typedef {Record<string, import("./terms.js").Term>} Row
- * @typedef {{kind: "row" | "fact" | "boolean", columns: string[], rows: Row[]}} Result
+ * @typedef {{kind: "row" | "fact" | "boolean", columns: string[], rows: Row[], notice?: string}} Result
  */
 
 /** A token may allow fewer requests at once than the page sends. */
@@ -17,14 +17,18 @@ const BUSY_ATTEMPTS_MAX = 20;
 export function parseResult({ text, type, isTruncated }) {
   if (type === "application/n-triples") {
     const lines = isTruncated ? text.slice(0, text.lastIndexOf("\n") + 1) : text;
-    return { kind: "fact", columns: ["subject", "predicate", "object"], rows: parseTriples(lines) };
+    const [facts, notice] = lines.split(/(?<=^|\n)# notice: /, 2);
+    return { kind: "fact", columns: ["subject", "predicate", "object"], rows: parseTriples(facts), notice };
   }
-  const { head, results, boolean } = JSON.parse(isTruncated ? closeAfterLastRow(text) : text);
+  const { head, results, boolean, ...rest } = JSON.parse(isTruncated ? closeAfterLastRow(text) : text);
+  const notice = rest.notice?.message;
   if (!results) {
-    return { kind: "boolean", columns: ["answer"], rows: [{ answer: { type: "literal", value: String(boolean) } }] };
+    const rows = [{ answer: { type: "literal", value: String(boolean) } }];
+    return { kind: "boolean", columns: ["answer"], rows, notice };
   }
   // Without a prototype, an unbound ?constructor is undefined like any other variable.
-  return { kind: "row", columns: head.vars, rows: results.bindings.map((row) => Object.setPrototypeOf(row, null)) };
+  const rows = results.bindings.map((row) => Object.setPrototypeOf(row, null));
+  return { kind: "row", columns: head.vars, rows, notice };
 }
 
 /**

@@ -5,13 +5,13 @@
 
 use super::operation;
 use crate::http::body::{Incoming, Response, SizeLimit, empty};
+use crate::http::notice::NOTICE;
 use crate::http::problem::Problem;
 use crate::http::results;
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read::{Wanted, read_version, resolve};
 use crate::pipeline::write::{Change, write};
 use crate::pipeline::{key, precondition};
-use crate::protocols::sparql::NOTICE;
 use crate::rights::Right;
 use beam_client::{ClientError, SETTINGS_GRAPH, Statement};
 use beam_wire::own::own_statement;

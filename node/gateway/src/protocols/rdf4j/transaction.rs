@@ -259,7 +259,7 @@ async fn update(exchange: &mut Exchange<'_>, key: TransactionKey, body: Incoming
     let text = operation::text(exchange, Request::Update)?;
     let statement = operation::statement(exchange, Request::Update, text).await?;
     match resume(exchange, key)?.update_statement(&statement).await {
-        Ok(notice) => Ok(sparql::with_notice(empty(StatusCode::NO_CONTENT), notice.as_ref())),
+        Ok(notice) => Ok(crate::http::notice::with_notice(empty(StatusCode::NO_CONTENT), notice.as_ref())),
         Err(error) => {
             Err(sparql::explain(exchange, Request::Update, &statement.sparql, error).await.about(Malformed::Query))
         }

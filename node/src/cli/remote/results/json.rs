@@ -30,6 +30,11 @@ struct Head {
     vars: Vec<String>,
 }
 
+#[derive(Deserialize)]
+struct Notice {
+    message: String,
+}
+
 impl<'de> DeserializeSeed<'de> for &mut Reader<'_> {
     type Value = ();
 
@@ -51,6 +56,7 @@ impl<'de> Visitor<'de> for &mut Reader<'_> {
                 "head" => self.variables = map.next_value::<Head>()?.vars,
                 "boolean" => (self.send)(Part::Shape(Shape::Boolean(map.next_value()?))).map_err(Error::custom)?,
                 "results" | "bindings" => map.next_value_seed(&mut *self)?,
+                "notice" => (self.send)(Part::Notice(map.next_value::<Notice>()?.message)).map_err(Error::custom)?,
                 _ => drop(map.next_value::<IgnoredAny>()?),
             }
         }

@@ -17,20 +17,22 @@
 //!
 //! | group | objects | proposed for |
 //! | --- | --- | --- |
-//! | 0, with a system's key | the geometries of that system | windows that meet their boxes, or of other systems |
-//! | 1 | literals that would fail a query, and further systems once a run has 64 groups | every window |
-//! | 2 | empty geometries, and terms that are no valid geometries | the windows that ask for them |
+//! | 0, with a system's key | the geometries of that system; those of a grid are in degrees | windows that meet their boxes |
+//! | 1 | terms that are missing, and further systems once a run has 64 groups | every window |
+//! | 2 | empty geometries, and terms that are no geometries that Beam reads | the windows that ask for them |
+//!
+//! A window that asks for group 2 also has the geometries of all other systems.
 
 use super::objects::{Objects, Report};
 use crate::storage::{Layer, Result, Snapshot};
-use beam_geo::{Bounds, BoxTree, Error, Geometry, Unlimited};
+use beam_geo::{Bounds, BoxTree, Geometry, Place, Unlimited};
 use beam_wire::codec;
 use beam_wire::env::Size;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Raise this number whenever a literal may get another group or a larger box than before.
-pub(super) const BOXES_VERSION: u32 = 1;
+pub(super) const BOXES_VERSION: u32 = 2;
 
 /// A part has this fraction of [`Size::SmallSegmentRows`] as objects: 16,384, in 320 KiB.
 const PART_ONE_IN: usize = 4;
@@ -48,9 +50,9 @@ const TYPED_LITERAL: u8 = 2;
 pub enum Group {
     /// The geometries of the reference system with this key.
     System(u64),
-    /// The objects that every window has, because they would fail a query.
+    /// The objects that every window has, because their place is not known.
     Always,
-    /// Empty geometries, and terms that are no valid geometries.
+    /// Empty geometries, and terms that are no geometries that Beam reads.
     Boxless,
 }
 
@@ -119,13 +121,10 @@ fn place_of(term: &[u8]) -> (Group, Bounds) {
     let Ok(((lexical, datatype), _)) = codec::take_borrowed::<(&str, &str)>(texts) else {
         return (Group::Always, Bounds::ALL);
     };
-    let read = || {
-        let geometry = Geometry::read(lexical, datatype, &Unlimited)?;
-        Ok::<_, Error>((geometry.system().key(), geometry.index_bounds()))
-    };
+    let read = || Geometry::read(lexical, datatype, &Unlimited)?.index_place(&Unlimited);
     match std::panic::catch_unwind(read) {
-        Ok(Ok((system, Some(bounds)))) => (Group::System(system), bounds),
-        Ok(Ok((_, None)) | Err(Error::Invalid(_))) => (Group::Boxless, Bounds::ALL),
-        Ok(Err(_)) | Err(_) => (Group::Always, Bounds::ALL),
+        Ok(Ok(Some(Place { system, boxes }))) => (Group::System(system.into()), boxes),
+        Ok(Ok(None) | Err(_)) => (Group::Boxless, Bounds::ALL),
+        Err(_) => (Group::Always, Bounds::ALL),
     }
 }

@@ -1,7 +1,6 @@
 //! Relations, distances, areas, lengths and buffers take an edge for the same curve, on shapes from metres to continents.
 
-use super::tests::{DEGREE, wkt};
-use super::{EARTH_RADIUS, oracle};
+use super::{DEGREE, EARTH_RADIUS, oracle, wkt};
 use crate::{Geometry, Relation, Unlimited};
 use beam_env::sim::{amount, seeds};
 use geo::{Coord, CoordsIter, LineString, Point, Polygon};

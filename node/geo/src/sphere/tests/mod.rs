@@ -1,5 +1,8 @@
 //! Measures compared with known values, and the tree compared with all pairs of edges.
 
+mod agreement;
+mod oracle;
+
 use super::EARTH_RADIUS;
 use super::foot::angle_to_edge;
 use super::outline::Outline;

@@ -1,4 +1,6 @@
-//! Writes geometries as WKT and GeoJSON, with the shortest numbers that are read back exactly.
+//! Writes geometries as WKT, GeoJSON and GML, with the shortest numbers that are read back exactly.
+
+mod gml;
 
 use crate::{Budget, Error, Format, Geometry, Kind, Result};
 use geo_types::{Coord, Geometry as Shape, LineString, Polygon};
@@ -17,28 +19,22 @@ const STEPS_PER_BYTE: usize = 20;
 const BYTES_PER_REPORT: usize = 1 << 17;
 
 impl Geometry {
-    /// The lexical form of a literal. WKT begins with the IRI of the system unless that is CRS84. GeoJSON has no M.
+    /// The lexical form of a literal. WKT begins with the IRI of the system unless that is CRS84. GeoJSON is in degrees. Only WKT has M.
     ///
-    /// Fails with [`Error::Unsupported`] for GeoJSON outside of longitude and latitude and for coordinates that are not
+    /// Fails with [`Error::Unsupported`] for GeoJSON of a geometry that has no place on the earth and for coordinates that are not
     /// finite, and with [`Error::TooLarge`] beyond [`WRITTEN_BYTES_MAX`].
     pub fn write(&self, format: Format, budget: &dyn Budget) -> Result<String> {
-        let system = self.system();
-        let mut writer = Writer { geometry: self, format, budget, text: String::new(), points: 0, reported: 0 };
-        match format {
-            Format::Wkt if system.is_default() => {}
-            Format::Wkt => {
-                budget.reserve(system.iri().len())?;
-                writer.text = format!("<{}> ", system.iri());
-            }
-            Format::GeoJson if system.is_geographic() || self.is_empty() => {}
-            Format::GeoJson => {
-                return Err(Error::Unsupported(format!(
-                    "GeoJSON has longitudes and latitudes, and Beam does not transform coordinates from <{:.200}>; use WKT",
-                    system.iri()
-                )));
-            }
+        let geometry = if format == Format::GeoJson { self.in_degrees(budget)? } else { self };
+        let system = geometry.system();
+        let mut writer = Writer { geometry, format, budget, text: String::new(), points: 0, reported: 0 };
+        if format == Format::Wkt && !system.is_default() {
+            budget.reserve(system.bytes())?;
+            writer.text = format!("<{}> ", system.iri());
         }
-        writer.geometry(self.kind(), self.shape())?;
+        match format {
+            Format::Gml => writer.gml_document()?,
+            Format::Wkt | Format::GeoJson => writer.geometry(geometry.kind(), geometry.shape())?,
+        }
         budget.work((writer.text.len() - writer.reported) * STEPS_PER_BYTE)?;
         Ok(writer.text)
     }
@@ -59,8 +55,8 @@ impl Writer<'_> {
     fn geometry(&mut self, kind: Kind, shape: &Shape) -> Result<()> {
         self.make_room()?;
         match self.format {
-            Format::Wkt => self.wkt_tag(kind),
             Format::GeoJson => self.geojson_tag(kind, shape),
+            _ => self.wkt_tag(kind),
         }
         match shape {
             Shape::Point(point) => self.point(point.0),
@@ -99,8 +95,8 @@ impl Writer<'_> {
 
     fn point(&mut self, point: Coord) -> Result<()> {
         match self.format {
-            Format::Wkt => self.list([point], Self::position),
             Format::GeoJson => self.position(point),
+            _ => self.list([point], Self::position),
         }
     }
 
@@ -120,8 +116,8 @@ impl Writer<'_> {
     ) -> Result<()> {
         let follows_word = self.text.ends_with(|last: char| last.is_ascii_alphabetic());
         let (open, close, empty) = match self.format {
-            Format::Wkt => ("(", ")", if follows_word { " EMPTY" } else { "EMPTY" }),
             Format::GeoJson => ("[", "]", "[]"),
+            _ => ("(", ")", if follows_word { " EMPTY" } else { "EMPTY" }),
         };
         let mut is_empty = true;
         for item in items {
@@ -140,11 +136,12 @@ impl Writer<'_> {
         let m = self.geometry.m().map(|all| all[self.points]);
         self.points += 1;
 
-        // In WKT, all points have the same axes. A point that lacks one gets 0.
+        // In WKT and GML, all points have the same axes. A point that lacks one gets 0.
         let or_zero = |value: f64| if value.is_nan() { 0.0 } else { value };
-        let (first, second) = if self.geometry.system().has_latitude_first() { (y, x) } else { (x, y) };
+        let (first, second) = if self.geometry.system().has_y_first() { (y, x) } else { (x, y) };
         let (open, separator, close, numbers) = match self.format {
             Format::Wkt => ("", " ", "", [Some(first), Some(second), z.map(or_zero), m.map(or_zero)]),
+            Format::Gml => ("", " ", "", [Some(first), Some(second), z.map(or_zero), None]),
             Format::GeoJson => ("[", ",", "]", [Some(x), Some(y), z.filter(|z| !z.is_nan()), None]),
         };
         for (index, number) in numbers.into_iter().flatten().enumerate() {

@@ -1,0 +1,130 @@
+//! Distances, lengths, areas and buffers in metres, in any system.
+//!
+//! A geometry of a national grid is measured in the plane of that grid, as its publisher does. All others are measured on the
+//! [sphere](crate::sphere), and so is the distance between geometries of two systems.
+
+pub(crate) mod plane;
+
+use crate::sphere::parts::{Part, try_each_part};
+use crate::{Budget, Error, Geometry, Result};
+
+impl Geometry {
+    /// The least distance to another geometry, in metres. It is 0 if the two intersect.
+    ///
+    /// The distance to an empty geometry is [`Error::Undefined`]. Like all measures, it is [`Error::Unsupported`] for a geometry that has
+    /// no place on the earth.
+    pub fn distance(&self, other: &Geometry, budget: &dyn Budget) -> Result<f64> {
+        if self.is_empty() || other.is_empty() {
+            return Err(Error::Undefined);
+        }
+        match self.metres_per_unit().filter(|_| self.system() == other.system()) {
+            Some(metres) => finite(plane::distance(self, other, budget)? * metres),
+            None => self.on_sphere(budget)?.distance_on_sphere(other.on_sphere(budget)?, budget),
+        }
+    }
+
+    /// The length of all lines and rings, in metres.
+    pub fn length(&self, budget: &dyn Budget) -> Result<f64> {
+        let lengths = self.lengths(budget)?;
+        finite(lengths.lines + lengths.rings.unwrap_or(0.0))
+    }
+
+    /// The length of all rings in metres, those of holes included. A geometry without polygons has its length as its perimeter.
+    pub fn perimeter(&self, budget: &dyn Budget) -> Result<f64> {
+        let lengths = self.lengths(budget)?;
+        finite(lengths.rings.unwrap_or(lengths.lines))
+    }
+
+    /// The sum of the areas of all polygons without their holes, in square metres.
+    pub fn area(&self, budget: &dyn Budget) -> Result<f64> {
+        match self.metres_per_unit() {
+            Some(metres) => finite(plane::area(self, budget)? * metres * metres),
+            None => self.on_sphere(budget)?.area_on_sphere(budget),
+        }
+    }
+
+    /// Like [`Geometry::buffer`], but in metres. On the sphere, the result is cut at the antimeridian, and has an edge along latitude
+    /// 90 or -90 if it contains a pole.
+    pub fn metric_buffer(&self, metres: f64, budget: &dyn Budget) -> Result<Geometry> {
+        match self.metres_per_unit() {
+            Some(unit) => self.buffer(metres / unit, budget),
+            None => self.in_own_system(self.on_sphere(budget)?.buffer_on_sphere(metres, budget)?, budget),
+        }
+    }
+
+    /// Like [`Geometry::buffer`], but in the plane of longitudes and latitudes if the geometry is in a grid.
+    pub fn buffer_in_degrees(&self, degrees: f64, budget: &dyn Budget) -> Result<Geometry> {
+        let geometry = if self.system().grid().is_some() { self.in_degrees(budget)? } else { self };
+        self.in_own_system(geometry.buffer(degrees, budget)?, budget)
+    }
+
+    /// Fails as [`Geometry::distance`] does with this geometry, whatever the other one is.
+    pub fn check_measurable(&self, budget: &dyn Budget) -> Result<()> {
+        if self.metres_per_unit().is_some() { Ok(()) } else { self.on_sphere(budget).map(drop) }
+    }
+
+    fn lengths(&self, budget: &dyn Budget) -> Result<Lengths> {
+        match self.metres_per_unit() {
+            Some(metres) => Lengths::of(self, |path| Ok(plane::length(path, budget)? * metres)),
+            None => Lengths::of(self.on_sphere(budget)?, |path| crate::sphere::length(path, budget)),
+        }
+    }
+
+    /// Whether the geometry is in longitudes, and in latitudes from -90 to 90, as it is.
+    pub(crate) fn is_on_sphere(&self) -> bool {
+        self.extent()
+            .is_none_or(|extent| self.system().is_geographic() && extent.min().y >= -90.0 && extent.max().y <= 90.0)
+    }
+
+    /// None unless the geometry is measured in its plane.
+    #[inline]
+    pub(crate) fn metres_per_unit(&self) -> Option<f64> {
+        self.system().grid()?.metres_per_unit()
+    }
+
+    /// The geometry in longitudes that span at most four turns, and in latitudes from -90 to 90.
+    #[inline]
+    pub fn on_sphere(&self, budget: &dyn Budget) -> Result<&Geometry> {
+        let geometry = self.in_degrees(budget)?;
+        match geometry.extent() {
+            Some(extent) if extent.max().y > 90.0 => Err(beyond_pole(extent.max().y)),
+            Some(extent) if extent.min().y < -90.0 => Err(beyond_pole(extent.min().y)),
+            _ => geometry.check_turns().map(|()| geometry),
+        }
+    }
+}
+
+/// The lengths of the parts of a geometry, in metres.
+struct Lengths {
+    lines: f64,
+    /// None if the geometry has no polygon.
+    rings: Option<f64>,
+}
+
+impl Lengths {
+    fn of(geometry: &Geometry, length: impl Fn(&[geo_types::Coord]) -> Result<f64>) -> Result<Lengths> {
+        let mut lengths = Lengths { lines: 0.0, rings: None };
+        try_each_part(geometry.shape(), &mut |part| {
+            for path in part.paths() {
+                let is_ring = matches!(part, Part::Polygon(_));
+                let sum = if is_ring { lengths.rings.get_or_insert(0.0) } else { &mut lengths.lines };
+                *sum += length(path)?;
+            }
+            Ok(())
+        })?;
+        Ok(lengths)
+    }
+}
+
+fn finite(measure: f64) -> Result<f64> {
+    let overflow = || Error::Unsupported("a measure is too large for a double; use smaller coordinates".into());
+    if measure.is_finite() { Ok(measure) } else { Err(overflow()) }
+}
+
+#[cold]
+fn beyond_pole(latitude: f64) -> Error {
+    Error::Unsupported(format!(
+        "a geometry has the latitude {latitude:?}, so it can't be measured on the earth: latitudes go from -90 to 90. Write the \
+         longitude first, or begin the literal with <http://www.opengis.net/def/crs/EPSG/0/4326> if the latitude is first"
+    ))
+}
