@@ -29,8 +29,8 @@ impl Axes {
             self.dimension = Some(dimension.ok_or_else(|| elements.invalid("srsDimension must be 2 or 3"))?);
         }
         let Some(name) = elements.attribute(element, "srsName")? else { return Ok(()) };
-        let name = name.trim();
-        if name.is_empty() || name.contains(|letter: char| letter == '>' || letter.is_whitespace()) {
+        let name = name.trim_ascii();
+        if name.is_empty() || name.contains(|letter: char| letter == '>' || letter.is_ascii_whitespace()) {
             return Err(elements.invalid("srsName must be the IRI of a reference system"));
         }
 

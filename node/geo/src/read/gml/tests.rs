@@ -64,6 +64,7 @@ fn the_usual_forms_of_all_versions_are_read() {
             "<Point srsName='http://www.opengis.net/gml/srs/epsg.xml#4258' pos>13 52</>",
             format!("<{EPSG}/4258> POINT(52 13)"),
         ),
+        ("<Point srsName='urn:a\u{a0}b' pos>1 2</>", "<urn:a\u{a0}b> POINT(1 2)".into()),
         ("<Point srsName='os:BNG' pos>400000 100000</>", format!("<{EPSG}/27700> POINT(400000 100000)")),
         ("<MultiPoint pointMember Point srsName='urn:a&amp;b' pos>1 2</>", "<urn:a&b> MULTIPOINT((1 2))".into()),
     ];
