@@ -11,10 +11,10 @@ use beam_wire::own::own_statement;
 use beam_wire::settings::{Analyzer, IndexDefinition, SPATIAL_INDEX, TextIndex};
 use beam_wire::{Name, Position, Term, TermId, Version};
 
-/// No place is in this window, so an index proposes only the objects that it cannot use.
+/// No distance is negative, so an index proposes hardly more than the objects that cannot be measured.
 const MEETS_NOTHING: &str = "SELECT (COUNT(*) AS ?n) { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } \
-    FILTER(<http://www.opengis.net/def/function/geosparql/sfIntersects>(?o, \
-    'POINT(1e30 1e30)'^^<http://www.opengis.net/ont/geosparql#wktLiteral>)) }";
+    FILTER(<http://www.opengis.net/def/function/geosparql/metricDistance>(?o, \
+    'POINT(-123.4 -48.9)'^^<http://www.opengis.net/ont/geosparql#wktLiteral>) < 0) }";
 
 /// The indexes of a database, and how far its views have built them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -53,4 +53,20 @@ impl Client {
         let query = |client: Client| async move { client.query_statement(validation, position).await?.all().await };
         Ok(ValidationReport { triples: self.for_one_call().until_complete(query).await?.triples })
     }
+
+    /// As [`Client::validate`], but returns a notice instead of logging it: the queries of the shapes have met geometries that they
+    /// could not use, so the report may lack results.
+    ///
+    /// # Errors
+    /// As [`Client::validate`].
+    pub async fn validate_with_notice(
+        &self,
+        validation: &Statement,
+        position: Position,
+    ) -> Result<(ValidationReport, Option<crate::Notice>), ClientError> {
+        let query =
+            |client: Client| async move { client.query_statement(validation, position).await?.all_with_notice().await };
+        let (result, notice) = self.for_one_call().until_complete(query).await?;
+        Ok((ValidationReport { triples: result.triples }, notice))
+    }
 }

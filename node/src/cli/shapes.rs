@@ -50,13 +50,10 @@ pub async fn describe(client: &Client, shapes: &[[Term; 3]], origin: Origin, pos
 }
 
 fn print(summary: ShapesSummary, scope: &str, origin: Origin) {
-    let ShapesSummary { in_force, with_targets, warnings, skipped, slow } = summary;
-    for reason in skipped {
-        eprintln!("warning: a constraint or target is skipped, because {reason}");
-    }
-    for warning in warnings {
+    for warning in summary.all_warnings() {
         eprintln!("warning: {warning}");
     }
+    let ShapesSummary { in_force, with_targets, slow, .. } = summary;
     if origin == Origin::Database && !slow.is_empty() {
         eprintln!(
             "warning: some writes check all targets of the shape {}, because a pattern of its query is not connected with $this",

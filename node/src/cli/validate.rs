@@ -75,12 +75,15 @@ pub fn run(args: Args) -> Result<()> {
             true => Statement::validation_skipping_unusable(&shapes, graph)?,
             false => Statement::validation(&shapes, graph)?,
         };
-        let report = client.validate(&validation, position).await?;
+        let (report, notice) = client.validate_with_notice(&validation, position).await?;
         shapes::describe(client, &shapes, origin, position).await?;
         let mut prefixes = sparql::known_prefixes(client, Position::Recent).await?;
         declared.iter().for_each(|(name, namespace)| prefixes.declare(name, namespace));
         let results = report.results();
         print(&report, &results, args.format, &prefixes)?;
+        if let Some(notice) = notice {
+            super::logging::note(format_args!("notice: The queries of the shapes may have missed violations. {notice}"));
+        }
         match results.len() {
             0 => say_that_it_conforms(client, graph, position).await,
             count @ ..RESULTS_MAX

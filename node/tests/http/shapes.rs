@@ -49,6 +49,16 @@ fn a_report_says_what_was_skipped() {
     beam.post("/shacl", "text/turtle", shapes.clone()).refused(400, "cannot be used");
     let report = beam.post("/shacl?skip-unusable-shapes=true", "text/turtle", shapes).expect(200).text();
     assert!(report.contains("<urn:beam:skipped>") && report.contains("cannot be used"), "{report}");
+
+    home.run("config set skip-unusable-shapes true").unwrap();
+    let shapes = format!("{SHAPES} <urn:S> sh:pattern '(?<=a)b' ; sh:select 'SELECT $this {{}}' .");
+    let report = beam.put(GRAPH, shapes.clone()).header("prefer", "return=representation").expect(201).text();
+    assert!(report.contains("is skipped, because") && report.contains("sh:select has no effect"), "{report}");
+
+    std::fs::write(home.path("shapes.ttl"), shapes).unwrap();
+    let load = format!("load shapes.ttl --graph {} --url {}", beam_client::SHAPES_GRAPH, beam.url);
+    let said = String::from_utf8(home.command(&load).output().unwrap().stderr).unwrap();
+    assert!(said.contains("warning: the shapes: a constraint or target is skipped"), "{said}");
 }
 
 #[test]

@@ -2,7 +2,8 @@
 
 use super::Compiler;
 use crate::Result;
-use beam_sparql::algebra::{Element, Expression, Pattern};
+use beam_sparql::Child;
+use beam_sparql::algebra::{Element, Expression, Function, Pattern};
 use oxrdf::Variable;
 
 /// Only a group with at most so many elements is looked at.
@@ -35,9 +36,12 @@ impl Compiler<'_> {
             }
         }
 
-        for variable in required.geometries {
+        for variable in required.geometries.iter().chain(&required.variables) {
             let Some(position) = self.only_binder(elements, variable)? else { continue };
             let Element::Optional(pattern, own) = &elements[position] else { continue };
+            if !required.geometries.contains(variable) && !Child::Pattern(pattern).calls(Function::is_spatial) {
+                continue;
+            }
             let mut joined = elements[..position].to_vec();
             joined.push(Element::Join(pattern.clone()));
             if !own.is_empty() {

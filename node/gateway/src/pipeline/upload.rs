@@ -3,9 +3,11 @@
 mod choices;
 mod findings;
 mod form;
+mod shapes;
 
 pub use choices::{PARAMETERS, is_rdf_star, literals, odd_terms};
 pub use findings::Findings;
+pub use shapes::warn_of_shapes;
 
 use crate::http::body::{self, Incoming, SizeLimit};
 use crate::http::encoding::Coding;
@@ -107,6 +109,8 @@ pub struct Uploaded {
     /// Keys of JSON-LD that no context defines.
     pub ignored_keys: Vec<String>,
     pub findings: Findings,
+    /// It has facts for the graph of the shapes.
+    pub has_shapes: bool,
     /// One of its documents is only a context for the others.
     has_context: bool,
     /// The hash of its documents.
@@ -409,6 +413,8 @@ impl Reader<'_> {
                     self.exchange.may_write(graph.as_ref())?;
                     sink.uploaded.triples += u64::from(graph == *own);
                     sink.uploaded.facts += 1;
+                    sink.uploaded.has_shapes |=
+                        matches!(&graph, Some(Term::Iri(iri)) if iri == beam_client::SHAPES_GRAPH);
                     if let Some(transaction) = &mut sink.transaction {
                         transaction.insert(fact, graph).await?;
                     }

@@ -87,6 +87,9 @@ pub async fn write(exchange: &Exchange<'_>, endpoint: Endpoint, body: Incoming) 
         _ => {
             let mut graphs = Graphs { exchange, target: &target, body: Some(body), uploaded: Uploaded::default() };
             let written = crate::pipeline::write::write(exchange, Change::Facts(subject, &mut graphs)).await?;
+            if graphs.uploaded.has_shapes && exchange.wants_representation() {
+                Box::pin(upload::warn_of_shapes(exchange, written.committed.version, &graphs.uploaded.findings)).await;
+            }
             Ok(written.label(graphs.respond(endpoint, &written.committed)))
         }
     }

@@ -33,6 +33,7 @@ pub(super) fn read(reading: &mut Reading<'_>) -> Result<((Kind, Shape), System)>
     };
     match reader.peek() {
         None => Ok((geometry, system)),
+        Some(b';') if system.is_default() => Ok((geometry, reader.final_system()?)),
         Some(_) => Err(reader.expected("the end of the text")),
     }
 }
@@ -85,6 +86,19 @@ impl<'a> Reader<'_, 'a> {
         let code = self.take_while(|byte| byte.is_ascii_digit()).parse().map_err(|_| self.expected("an EPSG code"))?;
         self.expect(b';', "`;`")?;
         Ok(System::of_srid(code))
+    }
+
+    /// Reads `;IRI` at the end of the text, as stRDF has it. Its points have x first.
+    fn final_system(&mut self) -> Result<System> {
+        self.take(b';');
+        let rest = self.reading.text[self.reading.at..].trim_ascii();
+        let iri = rest.strip_prefix('<').and_then(|rest| rest.strip_suffix('>')).unwrap_or(rest);
+        let system = super::system(iri)?;
+        match system {
+            _ if system.is_geographic() => Ok(System::default()),
+            _ if system.is_grid() => Ok(system),
+            _ => Err(self.expected("the IRI of a known reference system")),
+        }
     }
 
     /// Reads a box, if one follows, and returns its south-western and its north-eastern corner. Heights are skipped.

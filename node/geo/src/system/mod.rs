@@ -15,7 +15,7 @@ const EPSG: &str = "http://www.opengis.net/def/crs/EPSG/0/";
 /// Wikidata names the globe of a place where GeoSPARQL has the system.
 const WIKIDATA_EARTH: &str = "http://www.wikidata.org/entity/Q2";
 
-/// The systems of the EPSG whose latitudes and longitudes are within two metres of WGS 84: WGS 84, ETRS89 and its national forms,
+/// The systems of the EPSG whose latitudes and longitudes are within about two metres of WGS 84: WGS 84, ETRS89 and its national forms,
 /// NAD83, SIRGAS 2000, GDA94, GDA2020, NZGD2000, JGD2011 and CGCS2000.
 const NEAR_WGS_84: [u32; 16] =
     [4326, 4979, 4258, 4937, 4171, 4619, 6706, 4269, 4617, 6318, 4674, 4283, 7844, 4167, 6668, 4490];
@@ -49,9 +49,17 @@ impl System {
             Some((authority, "84")) if is(authority, "CRS") => Self::default(),
             // The Ordnance Survey's names of the British National Grid.
             Some(("os" | "osgb", "BNG")) => Self::of_epsg(27700),
+            // The names of the German cadastre.
+            _ if iri == "urn:adv:crs:ETRS89_UTM32" => Self::of_epsg(25832),
+            _ if iri == "urn:adv:crs:ETRS89_UTM33" => Self::of_epsg(25833),
             _ if iri == WIKIDATA_EARTH => Self::default(),
             _ => other(),
         }
+    }
+
+    /// Whether each point of the system with this name has a third number.
+    pub(crate) fn has_heights(iri: &str) -> bool {
+        authority_and_code(iri).is_some_and(|(_, code)| ["4979", "4937", "7415", "7405", "CRS84h"].iter().any(|own| is(code, own)))
     }
 
     /// The system of a code where x comes first, as in PostGIS's `SRID=code;`. The code 0 names no system.
@@ -63,8 +71,14 @@ impl System {
         if NEAR_WGS_84.contains(&code) {
             return Self(Name::LatitudeFirst(code));
         }
-        // Web Mercator has had three codes.
-        let code = if matches!(code, 900_913 | 3785) { 3857 } else { code };
+        let code = match code {
+            // Web Mercator has had three codes.
+            900_913 | 3785 => 3857,
+            // These are grids with heights.
+            7415 => 28992,
+            7405 => 27700,
+            _ => code,
+        };
         Self(Grid::of(code).map_or_else(|| Name::Other(format!("{EPSG}{code}").into()), Name::Grid))
     }
 
@@ -137,7 +151,11 @@ impl Eq for System {}
 /// Splits `http://www.opengis.net/def/crs/EPSG/0/4326`, `urn:ogc:def:crs:EPSG::4326` or `EPSG:4326`. The version is ignored.
 fn authority_and_code(iri: &str) -> Option<(&str, &str)> {
     let (path, separator) = match iri.strip_prefix("http://").or_else(|| iri.strip_prefix("https://")) {
-        Some(address) => (address.strip_prefix("www.").unwrap_or(address).strip_prefix("opengis.net/def/crs/")?, '/'),
+        Some(address) => {
+            let path = address.strip_prefix("www.").unwrap_or(address).strip_prefix("opengis.net/def/")?;
+            // Some catalogues leave this part out.
+            (path.strip_prefix("crs/").unwrap_or(path), '/')
+        }
         None => {
             let urn = iri.strip_prefix("urn:ogc:def:crs:").or_else(|| iri.strip_prefix("urn:x-ogc:def:crs:"));
             (urn.unwrap_or(iri), ':')

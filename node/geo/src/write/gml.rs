@@ -12,8 +12,8 @@ impl Writer<'_> {
         let iri = self.geometry.system().iri();
         let iri = quick_xml::escape::escape(&iri);
         self.budget.reserve(2 * iri.len())?;
-        let dimension = if self.geometry.is_3d() { " srsDimension=\"3\"" } else { "" };
-        let attributes = format!(" xmlns:gml=\"{NAMESPACE}\" srsName=\"{iri}\"{dimension}");
+        let dimension = self.geometry.spatial_dimension();
+        let attributes = format!(" xmlns:gml=\"{NAMESPACE}\" srsName=\"{iri}\" srsDimension=\"{dimension}\"");
         self.gml(self.geometry.kind(), self.geometry.shape(), &attributes)
     }
 

@@ -4,6 +4,7 @@
 //! that is complete, so an upload that is dropped changes nothing.
 
 use super::{Failure, Gateway, json, version_of};
+use crate::cli::logging::note;
 use crate::load::replace::Bulk;
 use anyhow::{Context, Result, anyhow};
 use beam_client::{LoadId, Term, Version};
@@ -77,6 +78,8 @@ pub enum Destination {
 struct Committed {
     version: Option<String>,
     load: Option<String>,
+    #[serde(default)]
+    warnings: Vec<String>,
 }
 
 impl<'a> Upload<'a> {
@@ -197,7 +200,11 @@ impl Bulk for Upload<'_> {
 
         let version = match self.end().await {
             Ok(response) => {
-                let Committed { version, load } = json(self.gateway, response).await?;
+                let Committed { version, load, warnings } = json(self.gateway, response).await?;
+                // The reader of the files has given all other warnings.
+                for warning in warnings.iter().filter(|warning| warning.starts_with("the shapes: ")) {
+                    note(format_args!("warning: {warning}"));
+                }
                 self.sent.borrow_mut().load = load.and_then(|load| load.parse().ok());
                 version.with_context(|| self.gateway.not_a_gateway())?
             }

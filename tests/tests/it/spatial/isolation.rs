@@ -46,6 +46,7 @@ async fn notices_are_alike(admin: &Client) -> Result<()> {
     ];
     let graphs = odd.iter().map(|(graph, object, _)| format!("GRAPH :{graph} {{ :odd geo:asWKT {object} }} "));
     write(admin, &format!("INSERT DATA {{ {} :site :centre {} }}", String::from_iter(graphs), point(3))).await?;
+    write(admin, &format!("INSERT DATA {{ GRAPH :swapped {{ :odd geo:asWKT {} }} }}", wkt("POINT(35.6 139.7)"))).await?;
 
     let distance = format!("geof:metricDistance(?w, {})", point(3));
     let queries = |graph: &str| {
@@ -75,7 +76,7 @@ async fn notices_are_alike(admin: &Client) -> Result<()> {
     };
 
     let without_index = notices().await?;
-    ensure!(matches!(without_index.last(), Some(Some(Notice::UnusableGeometries { count: 3, .. }))));
+    ensure!(matches!(without_index.last(), Some(Some(Notice::UnusableGeometries { count: 4, .. }))));
     add_index(admin, AS_WKT).await?;
     let with_index = notices().await?;
     ensure!(with_index == without_index, "{with_index:#?} instead of {without_index:#?}");

@@ -1,10 +1,11 @@
 //! Relations as predicates, with the setting `spatial-relations`.
 
 use super::{
-    AS_WKT, GML, PREFIXES, add_index, analysis, fails, finds, is_in_share, names_one, notice_of, run, statement,
+    AS_WKT, GML, PATIENCE, PREFIXES, add_index, analysis, fails, finds, is_in_share, names_one, notice_of, run, statement,
     window, wkt, write,
 };
 use anyhow::{Result, ensure};
+use beam_testbed::eventually;
 use beam_client::{Client, Inference, Position, Statement};
 use beam_wire::Code;
 
@@ -159,8 +160,8 @@ async fn inference(admin: &Client) -> Result<()> {
     for (before, window) in [("", wkt("BOX(69 69,71 71)")), (":probe :at ?b .", "?b".into())] {
         let query = select(&format!("{before} ?x geo:asWKT ?w FILTER(geof:sfWithin(?w, {window}))"));
         finds(admin, &query, "mark, sketch").await?;
-        let plan = analysis(admin, &query, Position::Latest).await?;
-        ensure!(plan.contains("spatial index"), "{plan}");
+        let plan = async || analysis(admin, &query, Position::Latest).await;
+        eventually("the index is used").within(PATIENCE).sees(plan, |plan| plan.contains("spatial index")).await?;
     }
     admin.set_inference(Inference::None).await?;
     Ok(())

@@ -139,6 +139,9 @@ impl<'g> Search<'g> {
             "targetNode" if parse::is_expression(graph, value) && !graph.has_query(value) => {
                 Some("of all node expressions, only one with sh:select is supported")
             }
+            "targetClass" if matches!(value, Term::Blank(_)) && graph.0.contains_key(value) => {
+                Some("a list or a class expression selects nothing, so write one sh:targetClass for each class")
+            }
             _ if SWITCHES.contains(&name) && ![true, false].map(boolean).contains(value) => {
                 Some("write true or false, without quotes")
             }

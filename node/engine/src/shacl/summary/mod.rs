@@ -59,6 +59,12 @@ impl ShapesSummary {
             slow: slow.map(|shape| shape.name.clone()).collect(),
         })
     }
+
+    /// A sentence for all that is skipped or has no effect.
+    pub fn all_warnings(&self) -> impl Iterator<Item = String> {
+        let skipped = self.skipped.iter().map(|reason| format!("a constraint or target is skipped, because {reason}"));
+        skipped.chain(self.warnings.iter().cloned())
+    }
 }
 
 /// The shapes that are not in force, although nothing has deactivated them. A part of such a shape is not listed.

@@ -18,6 +18,7 @@ fn skip_each_obstacle() {
         (":S sh:sparql [ sh:select 'SELECT $this { FILTER(<x:function>($this)) }' ]", "x:function"),
         (":S sh:sparql [ sh:select 'SELECT {' ]", "in its query"),
         (":S sh:property :elsewhere", "a shape with an sh:path"),
+        (":S sh:closed true ; sh:property :elsewhere", "an sh:path"),
         (":S sh:property [ sh:path 1 ; sh:class :None ]", "no path of SHACL"),
         (":S sh:js []", "sh:js is not supported"),
         (":S sh:not :S", "refers to itself"),

@@ -61,6 +61,7 @@ fn known_terms_in_places_without_effect_are_named() {
     for (terms, says) in [
         ("sh:closed sh:ByTypes", "sh:closed has no effect in <x:S>: sh:ByTypes is not supported"),
         ("sh:targetNode [ sh:path :p ]", "sh:targetNode has no effect in <x:S>: of all node expressions"),
+        ("sh:targetClass (:A :B)", "sh:targetClass has no effect in <x:S>: a list or a class expression"),
         (query, "sh:select has no effect in <x:S>: it counts only in the node of a query"),
         (&format!("sh:hasValue [ {query} ]"), "sh:select has no effect in a part of <x:S>"),
         (&format!("sh:prefixes :P ; sh:sparql [ {query} ]"), "sh:prefixes has no effect in <x:S>"),

@@ -17,17 +17,25 @@ pub(super) struct Axes {
     has_y_first: bool,
     /// A system was named, or a position was read without one.
     is_settled: bool,
-    /// The numbers for each point of a list, as the last `srsDimension` has it.
+    /// The numbers for each point of a list, as the last `srsDimension` or `srsName` has it.
     dimension: Option<usize>,
 }
 
 impl Axes {
     /// Takes the attributes of an element that has begun.
     pub fn note<'a>(&mut self, elements: &Elements<'_, 'a>, element: &Element<'a>) -> Result<()> {
-        if let Some(dimension) = elements.attribute(element, "srsDimension")? {
-            let dimension = dimension.trim().parse().ok().filter(|number| matches!(number, 2 | 3));
-            self.dimension = Some(dimension.ok_or_else(|| elements.invalid("srsDimension must be 2 or 3"))?);
+        self.note_system(elements, element)?;
+        // GML 3.0 has the shorter name.
+        for name in ["dimension", "srsDimension"] {
+            if let Some(dimension) = elements.attribute(element, name)? {
+                let dimension = dimension.trim().parse().ok().filter(|number| matches!(number, 2 | 3));
+                self.dimension = Some(dimension.ok_or_else(|| elements.invalid("srsDimension must be 2 or 3"))?);
+            }
         }
+        Ok(())
+    }
+
+    fn note_system<'a>(&mut self, elements: &Elements<'_, 'a>, element: &Element<'a>) -> Result<()> {
         let Some(name) = elements.attribute(element, "srsName")? else { return Ok(()) };
         let name = name.trim_ascii();
         if name.is_empty() || name.contains(|letter: char| letter == '>' || letter.is_ascii_whitespace()) {
@@ -44,6 +52,9 @@ impl Axes {
             ));
         }
         self.has_y_first = code.is_none() && system.has_y_first();
+        if System::has_heights(name) {
+            self.dimension = Some(3);
+        }
         if !self.is_settled {
             (self.system, self.is_settled) = (system, true);
         }
@@ -71,8 +82,10 @@ impl Axes {
                 found(elements, numbers)?;
             }
             "posList" => {
-                let dimension = self.dimension.unwrap_or(2);
+                let count = elements.attribute(element, "count")?.and_then(|count| count.trim().parse::<usize>().ok());
                 let text = elements.text()?;
+                let counted = count.and_then(|count| text.split_ascii_whitespace().count().checked_div(count));
+                let dimension = counted.filter(|number| matches!(number, 2 | 3)).or(self.dimension).unwrap_or(2);
                 let mut words = text.split_ascii_whitespace().peekable();
                 while words.peek().is_some() {
                     let numbers = numbers(elements, words.by_ref().take(dimension))?;
