@@ -82,7 +82,9 @@ pub fn run(args: Args) -> Result<()> {
         let results = report.results();
         print(&report, &results, args.format, &prefixes)?;
         if let Some(notice) = notice {
-            super::logging::note(format_args!("notice: The queries of the shapes may have missed violations. {notice}"));
+            super::logging::note(format_args!(
+                "notice: The queries of the shapes may have missed violations. {notice}"
+            ));
         }
         match results.len() {
             0 => say_that_it_conforms(client, graph, position).await,

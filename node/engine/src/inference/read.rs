@@ -164,7 +164,11 @@ fn add_self_restriction(schema: &mut Schema, subject: TermId, property: TermId, 
         schema.class_rules.entry(subject).or_default().push(ClassRule::HasSelf(property));
         schema.add_property_rule(property, PropertyRule::SelfOf(subject));
     } else {
-        schema.ignored.push(Ignored { subject, predicate: IDS.has_self, reason: "only the value true, without quotes, has a meaning" });
+        schema.ignored.push(Ignored {
+            subject,
+            predicate: IDS.has_self,
+            reason: "only the value true, without quotes, has a meaning",
+        });
     }
 }
 

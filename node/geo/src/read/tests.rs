@@ -53,7 +53,10 @@ fn every_usual_spelling_is_read() {
             "<https://www.opengis.net/def/crs/EPSG/0/1> POINT(1 2)",
             "<http://www.opengis.net/def/crs/EPSG/0/1> POINT(1 2)",
         ),
-        ("POINT(1 2);http://www.opengis.net/def/crs/EPSG/0/2100", "<http://www.opengis.net/def/crs/EPSG/0/2100> POINT(1 2)"),
+        (
+            "POINT(1 2);http://www.opengis.net/def/crs/EPSG/0/2100",
+            "<http://www.opengis.net/def/crs/EPSG/0/2100> POINT(1 2)",
+        ),
         ("POINT(1 2); <http://www.opengis.net/def/EPSG/0/4326>", "POINT(1 2)"),
         ("<urn:adv:crs:ETRS89_UTM32> POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/25832> POINT(1 2)"),
         ("SRID=3035;POINT(1 2)", "<http://www.opengis.net/def/crs/EPSG/0/3035> POINT(2 1)"),

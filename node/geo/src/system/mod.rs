@@ -59,7 +59,8 @@ impl System {
 
     /// Whether each point of the system with this name has a third number.
     pub(crate) fn has_heights(iri: &str) -> bool {
-        authority_and_code(iri).is_some_and(|(_, code)| ["4979", "4937", "7415", "7405", "CRS84h"].iter().any(|own| is(code, own)))
+        authority_and_code(iri)
+            .is_some_and(|(_, code)| ["4979", "4937", "7415", "7405", "CRS84h"].iter().any(|own| is(code, own)))
     }
 
     /// The system of a code where x comes first, as in PostGIS's `SRID=code;`. The code 0 names no system.

@@ -164,7 +164,9 @@ fn queries() -> Vec<(String, Index)> {
         ),
         format!("SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} }} FILTER(geof:sfWithin(?w, {inland})) }}"),
         format!("SELECT * {{ {shapes} OPTIONAL {{ ?p geo:hasGeometry ?g }} FILTER(geof:sfWithin(?w, {inland})) }}"),
-        format!("SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} BIND(geof:metricDistance(?w, {centre}) AS ?d) }} FILTER(?d < 60000) }}"),
+        format!(
+            "SELECT * {{ ?p geo:hasGeometry ?g OPTIONAL {{ {shapes} BIND(geof:metricDistance(?w, {centre}) AS ?d) }} FILTER(?d < 60000) }}"
+        ),
         format!(
             "SELECT * {{ ?p :kind ?k OPTIONAL {{ ?p geo:hasGeometry/geo:asWKT ?w FILTER(?k != 2) }} \
              BIND(geof:metricDistance(?w, {centre}) AS ?d) FILTER(?d < 90000) }}"

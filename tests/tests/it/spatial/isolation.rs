@@ -46,7 +46,8 @@ async fn notices_are_alike(admin: &Client) -> Result<()> {
     ];
     let graphs = odd.iter().map(|(graph, object, _)| format!("GRAPH :{graph} {{ :odd geo:asWKT {object} }} "));
     write(admin, &format!("INSERT DATA {{ {} :site :centre {} }}", String::from_iter(graphs), point(3))).await?;
-    write(admin, &format!("INSERT DATA {{ GRAPH :swapped {{ :odd geo:asWKT {} }} }}", wkt("POINT(35.6 139.7)"))).await?;
+    write(admin, &format!("INSERT DATA {{ GRAPH :swapped {{ :odd geo:asWKT {} }} }}", wkt("POINT(35.6 139.7)")))
+        .await?;
 
     let distance = format!("geof:metricDistance(?w, {})", point(3));
     let queries = |graph: &str| {

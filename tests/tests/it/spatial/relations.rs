@@ -1,12 +1,12 @@
 //! Relations as predicates, with the setting `spatial-relations`.
 
 use super::{
-    AS_WKT, GML, PATIENCE, PREFIXES, add_index, analysis, fails, finds, is_in_share, names_one, notice_of, run, statement,
-    window, wkt, write,
+    AS_WKT, GML, PATIENCE, PREFIXES, add_index, analysis, fails, finds, is_in_share, names_one, notice_of, run,
+    statement, window, wkt, write,
 };
 use anyhow::{Result, ensure};
-use beam_testbed::eventually;
 use beam_client::{Client, Inference, Position, Statement};
+use beam_testbed::eventually;
 use beam_wire::Code;
 
 #[test]

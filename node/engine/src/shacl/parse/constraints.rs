@@ -61,9 +61,12 @@ impl<'g> Parser<'g> {
                     ..parameter
                 });
                 let ignored = ignored.map(|list| self.items(list)).transpose()?.unwrap_or_default();
-                let lacks_path = |own: &Term| graph.all(own, "path").next().is_none() && !graph.is_on(own, "deactivated");
+                let lacks_path =
+                    |own: &Term| graph.all(own, "path").next().is_none() && !graph.is_on(own, "deactivated");
                 if graph.all(shape, "property").any(lacks_path) {
-                    return Err(graph.wrong(shape, "its sh:closed needs an sh:path in each of its properties".to_owned()));
+                    return Err(
+                        graph.wrong(shape, "its sh:closed needs an sh:path in each of its properties".to_owned())
+                    );
                 }
                 let declared = graph.all(shape, "property").flat_map(|property| graph.all(property, "path"));
                 (

@@ -36,8 +36,14 @@ fn the_usual_forms_of_all_versions_are_read() {
         ("<LineString srsDimension='3' posList>1 2 3 4 5 6</>", "LINESTRING Z (1 2 3,4 5 6)".into()),
         ("<LineString posList dimension='3'>1 2 3 4 5 6</>", "LINESTRING Z (1 2 3,4 5 6)".into()),
         ("<LineString posList count='2'>1 2 3 4 5 6</>", "LINESTRING Z (1 2 3,4 5 6)".into()),
-        ("<LineString srsName='urn:ogc:def:crs:EPSG::4979' posList>1 2 3 4 5 6</>", format!("<{EPSG}/4979> LINESTRING Z (1 2 3,4 5 6)")),
-        ("<LineString srsName='urn:ogc:def:crs:EPSG::4937' srsDimension='2' posList>1 2 3 4</>", format!("<{EPSG}/4937> LINESTRING(1 2,3 4)")),
+        (
+            "<LineString srsName='urn:ogc:def:crs:EPSG::4979' posList>1 2 3 4 5 6</>",
+            format!("<{EPSG}/4979> LINESTRING Z (1 2 3,4 5 6)"),
+        ),
+        (
+            "<LineString srsName='urn:ogc:def:crs:EPSG::4937' srsDimension='2' posList>1 2 3 4</>",
+            format!("<{EPSG}/4937> LINESTRING(1 2,3 4)"),
+        ),
         ("<LineString><pos>1 2</><pointProperty Point pos>3 4</></>", "LINESTRING(1 2,3 4)".into()),
         (
             "<Curve segments><LineStringSegment posList>0 0 1 1</><LineStringSegment posList>1 1 2 0</></>",
