@@ -24,6 +24,32 @@ impl Budget for Unlimited {
     }
 }
 
+/// A [`Budget`] that counts steps, and stops beyond a limit.
+#[cfg(test)]
+pub(crate) struct Steps {
+    pub done: std::cell::Cell<usize>,
+    limit: usize,
+}
+
+#[cfg(test)]
+impl Steps {
+    pub fn at_most(limit: usize) -> Steps {
+        Steps { done: 0.into(), limit }
+    }
+}
+
+#[cfg(test)]
+impl Budget for Steps {
+    fn reserve(&self, _: usize) -> Result<()> {
+        Ok(())
+    }
+
+    fn work(&self, steps: usize) -> Result<()> {
+        self.done.set(self.done.get() + steps);
+        if self.done.get() <= self.limit { Ok(()) } else { Err(Error::Stopped) }
+    }
+}
+
 /// Why a computation has no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {

@@ -163,8 +163,8 @@ fn a_delete_without_a_graph_reports_or_deletes_the_facts_of_named_graphs() {
     const SPREAD: &str = ":a :p 1 . :g { :a :p 1 . :b :p 2 } :h { :b :p 2 }";
     let mut cluster = Cluster::start(2);
     cluster.set_union(true);
-    // For a second, notices follow the newest setting that a request has read.
-    ask(&cluster, &bound("ASK { ?s ?p ?o }", "")).unwrap();
+    // For a second, the notices of each api node may follow the setting that it has read before.
+    std::thread::sleep(std::time::Duration::from_secs(1));
     let in_all = |update: &str| bound(update, "").delete_from_all_graphs(true);
 
     // An update, whether it has a notice, and the facts after it with the option.

@@ -1,10 +1,10 @@
 //! Cases with known answers, and laws on seeded shapes. `tests/clients/with_shapely.py` compares with other libraries.
 
-use crate::{Budget, Error, Format, Geometry, Result, Unlimited};
+use crate::budget::Steps;
+use crate::{Error, Format, Geometry, Result, Unlimited};
 use geo::{Area, Coord, LineString, MultiLineString, Point, Polygon};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use std::cell::Cell;
 use std::f64::consts::TAU;
 
 const SQUARE: &str = "POLYGON((0 0,4 0,4 4,0 4,0 0))";
@@ -130,24 +130,12 @@ fn the_buffer_of_a_long_border_agrees_with_the_distance() {
 
 #[test]
 fn work_is_limited_and_can_be_stopped() {
-    struct Steps(Cell<usize>);
-    impl Budget for Steps {
-        fn reserve(&self, _: usize) -> Result<()> {
-            Ok(())
-        }
-
-        fn work(&self, steps: usize) -> Result<()> {
-            self.0.set(self.0.get().checked_sub(steps).ok_or(Error::Stopped)?);
-            Ok(())
-        }
-    }
-
     let stripes = |line: fn(f64) -> Vec<(f64, f64)>| {
         wkt(SQUARE).with_shape(MultiLineString::from_iter((0..1300).map(|i| line(f64::from(i)))).into())
     };
     let rows = stripes(|y| vec![(-1.0, y), (2000.0, y)]);
     let columns = stripes(|x| vec![(x, -1.0), (x, 2000.0)]);
     assert!(matches!(rows.union(&columns, &Unlimited), Err(Error::TooLarge(_))));
-    assert_eq!(rows.union(&columns, &Steps(Cell::new(5_000_000))).err(), Some(Error::Stopped));
-    assert_eq!(rows.buffer(1.0, &Steps(Cell::new(5_000_000))).err(), Some(Error::Stopped));
+    assert_eq!(rows.union(&columns, &Steps::at_most(5_000_000)).err(), Some(Error::Stopped));
+    assert_eq!(rows.buffer(1.0, &Steps::at_most(5_000_000)).err(), Some(Error::Stopped));
 }

@@ -1,11 +1,11 @@
 use super::walk::Walker;
 use super::{Matrix, Pattern, Relation, relate};
+use crate::budget::Steps;
 use crate::edges::{Meter, Role};
-use crate::{Budget, Error, Format, Geometry, Result, Unlimited};
+use crate::{Error, Format, Geometry, Unlimited};
 use geo::{Coord, Geometry as Shape, LineString, MapCoords, Polygon, Relate, Validation};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use std::cell::Cell;
 
 fn read(text: &str) -> Geometry {
     Geometry::read(text, Format::Wkt.datatype(), &Unlimited).unwrap()
@@ -184,20 +184,6 @@ fn shortcuts_agree_with_the_plain_matrix_and_that_with_geo() {
     assert!(compared_with_geo >= cases / 20, "{compared_with_geo}");
 }
 
-/// Counts steps, and stops beyond a limit.
-struct Steps(Cell<usize>, usize);
-
-impl Budget for Steps {
-    fn reserve(&self, _: usize) -> Result<()> {
-        Ok(())
-    }
-
-    fn work(&self, steps: usize) -> Result<()> {
-        self.0.set(self.0.get() + steps);
-        if self.0.get() <= self.1 { Ok(()) } else { Err(Error::Stopped) }
-    }
-}
-
 #[test]
 fn a_small_shape_costs_little_against_a_long_border() {
     let random = &mut StdRng::seed_from_u64(1);
@@ -216,7 +202,7 @@ fn a_small_shape_costs_little_against_a_long_border() {
         let offset = coast[random.random_range(0..coast.len())] - Coord { x: 4.0, y: 4.0 };
         let small = border.with_shape(read(&any_shape(random, 8)).shape().map_coords(|point| point + offset));
         if suits_geo(small.shape()) {
-            let matrix = relate(&small, &border, &Steps(Cell::new(0), 100_000)).unwrap();
+            let matrix = relate(&small, &border, &Steps::at_most(100_000)).unwrap();
             assert!(small.shape().relate(border.shape()).matches(&matrix.to_string()).unwrap(), "{small:?}: {matrix}");
             compared += 1;
         }
@@ -231,9 +217,9 @@ fn many_crossings_are_stopped_by_the_budget_and_by_the_limit() {
     };
     let [upright, level] = [zigzag(|x, y| (x, y)), zigzag(|x, y| (y, x))];
 
-    let budget = Steps(Cell::new(0), 5_000_000);
+    let budget = Steps::at_most(5_000_000);
     assert_eq!(relate(&upright, &level, &budget), Err(Error::Stopped));
-    assert!(budget.0.get() < 7_000_000);
+    assert!(budget.done.get() < 7_000_000);
 
     let decide = |relation: Relation| relation.is_met(&upright, &level, &mut Meter::with_limit(&Unlimited, 5_000_000));
     assert!(matches!(decide(Relation::SfCrosses), Err(Error::TooLarge(_))));

@@ -6,6 +6,7 @@ mod oracle;
 use super::EARTH_RADIUS;
 use super::foot::angle_to_edge;
 use super::outline::Outline;
+use crate::budget::Steps;
 use crate::{Budget, Error, Format, Geometry, Result, Unlimited};
 use geo::{Coord, LineString, MultiPoint, Polygon};
 use rand::prelude::*;
@@ -208,20 +209,6 @@ fn the_tree_finds_the_least_of_all_pairs() {
     assert!(apart > 200, "{apart}");
 }
 
-/// A budget with that many steps left.
-struct Steps(Cell<usize>);
-
-impl Budget for Steps {
-    fn reserve(&self, _: usize) -> Result<()> {
-        Ok(())
-    }
-
-    fn work(&self, steps: usize) -> Result<()> {
-        self.0.set(self.0.get().checked_sub(steps).ok_or(Error::Stopped)?);
-        Ok(())
-    }
-}
-
 #[test]
 fn large_borders_take_few_steps_and_can_be_stopped() {
     const POINTS: usize = 30_000;
@@ -231,16 +218,15 @@ fn large_borders_take_few_steps_and_can_be_stopped() {
     };
     let country = wkt("").with_shape(Polygon::new(circle(10.0), Vec::new()).into());
     let around = wkt("").with_shape(circle(10.1).into());
-    let steps = |steps| Steps(Cell::new(steps));
 
-    assert_eq!(country.area(&steps(POINTS)), Err(Error::Stopped));
-    assert_eq!(country.distance(&wkt("POINT(30 0)"), &steps(POINTS * 400)), Err(Error::Stopped));
-    assert!(country.distance(&around, &steps(POINTS * 20_000)).is_ok_and(|metres| metres > 0.09 * DEGREE));
+    assert_eq!(country.area(&Steps::at_most(POINTS)), Err(Error::Stopped));
+    assert_eq!(country.distance(&wkt("POINT(30 0)"), &Steps::at_most(POINTS * 400)), Err(Error::Stopped));
+    assert!(country.distance(&around, &Steps::at_most(POINTS * 20_000)).is_ok_and(|metres| metres > 0.09 * DEGREE));
     for point in ["POINT(30 1)", "POINT(3 -50)", "POINT(7.1 7.1)"] {
-        assert!(country.distance(&wkt(point), &steps(30_000)).is_ok_and(|metres| metres > 0.0), "{point}");
+        assert!(country.distance(&wkt(point), &Steps::at_most(30_000)).is_ok_and(|metres| metres > 0.0), "{point}");
     }
     let long_edge = wkt("LINESTRING(-150 10.1, 150 10.1)");
-    assert_close(country.distance(&long_edge, &steps(300_000)).unwrap(), 0.1 * DEGREE, "to a long edge");
+    assert_close(country.distance(&long_edge, &Steps::at_most(300_000)).unwrap(), 0.1 * DEGREE, "to a long edge");
 }
 
 #[test]
@@ -261,15 +247,14 @@ fn long_edges_take_bounded_memory_and_work() {
     let corner = |n: usize| ([-150.0, 150.0][n % 2], n as f64 * 60.0 / POINTS as f64);
     let zigzag = wkt("").with_shape(LineString::from_iter((0..POINTS).map(corner)).into());
     let point = wkt("POINT(0.5 30)");
-    let steps = |steps| Steps(Cell::new(steps));
 
     assert!(zigzag.distance(&point, &Bytes(Cell::new(zigzag.bytes()))).is_ok_and(|metres| metres < 0.003 * DEGREE));
-    assert_eq!(zigzag.distance(&point, &steps(POINTS * 10)), Err(Error::Stopped));
-    assert!(zigzag.distance(&point, &steps(POINTS * 3000)).is_ok());
-    assert_eq!(zigzag.length(&steps(POINTS * 1000)), Err(Error::Stopped));
+    assert_eq!(zigzag.distance(&point, &Steps::at_most(POINTS * 10)), Err(Error::Stopped));
+    assert!(zigzag.distance(&point, &Steps::at_most(POINTS * 3000)).is_ok());
+    assert_eq!(zigzag.length(&Steps::at_most(POINTS * 1000)), Err(Error::Stopped));
     assert!(matches!(zigzag.metric_buffer(1.0, &Unlimited), Err(Error::TooLarge(_))));
 
     // The distance is nearly the same all along these edges.
     let (edge, beside) = (wkt("LINESTRING(-170 40, 170 41)"), wkt("LINESTRING(-170 40.00000001, 170 41.00000001)"));
-    assert!(edge.distance(&beside, &steps(30_000)).is_ok_and(|metres| (0.0011..0.0012).contains(&metres)));
+    assert!(edge.distance(&beside, &Steps::at_most(30_000)).is_ok_and(|metres| (0.0011..0.0012).contains(&metres)));
 }
