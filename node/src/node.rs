@@ -37,7 +37,7 @@ use beam_log::types::LogNode;
 use beam_quarantine as quarantine;
 use beam_quarantine::{HUNG_AFTER, WatchOptions};
 use beam_remote::log::RemoteLog;
-use beam_view::storage::StoreOptions;
+use beam_store::StoreOptions;
 use beam_wire::command::{Command, FORMAT, NewEpoch};
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::metrics::NodeMetricsReply;

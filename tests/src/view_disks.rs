@@ -2,7 +2,7 @@
 
 use beam_disk::sim::{SimDisk, SimDiskOptions};
 use beam_disk::{Directory, Disk, DiskSpace};
-use beam_view::storage::Disks;
+use beam_store::Disks;
 use beam_wire::env::Env;
 use redb::StorageBackend;
 use std::collections::BTreeMap;

@@ -29,7 +29,8 @@ pub use beam_model::{
 };
 pub use beam_model::{DatabaseId, DatabaseName, InvalidPartitioning, Partitioning};
 pub use beam_model::{
-    codec, command, database, error, fact, failure, identity, ids, own, set_hash, settings, shacl, space, term, time,
+    codec, command, database, error, fact, failure, graphs, identity, ids, own, set_hash, settings, shacl, space, term,
+    time,
 };
 
 /// The old name of [`SetHash`].

@@ -6,7 +6,7 @@ use crate::figures::Figures;
 use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_segments::{Lifetimes, Order, Table};
-use beam_view::storage::{Activity, Job, Selection, StorageError, Store};
+use beam_store::{Activity, Job, Selection, StorageError, Store};
 use beam_wire::{LogIndex, TermId};
 use hdrhistogram::Histogram;
 use std::sync::Arc;

@@ -282,8 +282,7 @@ impl Target for Base {
 
     fn put_checkpoint(&self, pieces: &[(Bytes, Bytes)]) -> Result<(), ManifestError> {
         let path = &self.shared.directory;
-        let damaged =
-            |e: beam_view::storage::StorageError| ManifestError::Damaged { path: path.clone(), why: e.to_string() };
+        let damaged = |e: beam_store::StorageError| ManifestError::Damaged { path: path.clone(), why: e.to_string() };
         let version = version_among(pieces).map_err(damaged)?;
         self.add(Piece::Checkpoint(pieces.to_vec()))?;
         let mut state = self.state();

@@ -5,7 +5,8 @@ use super::base::{self, Piece};
 use super::database::{DatabaseError, base_in, check};
 use beam_remote::copy::target::{FactVersion, Target};
 use beam_segments::keys::Order;
-use beam_view::storage::{OpenError, StorageError, Store, StoreOptions, orders};
+use beam_store::{OpenError, StorageError, Store, StoreOptions, orders};
+use beam_view::StoreTarget;
 use beam_view::verdicts::detach::detach_from_log;
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
@@ -99,7 +100,7 @@ pub(crate) async fn fill_store(
     let finish = move || {
         base.oldest.iter().try_for_each(|(database, oldest)| store.of(*database).put_oldest(*oldest))?;
         let lacks_history = base.without_log && detach_from_log(&store, whole.at.index)?;
-        Target::finish_copy(&store, whole.at, if lacks_history { whole.at.index } else { whole.oldest })
+        StoreTarget(store).finish_copy(whole.at, if lacks_history { whole.at.index } else { whole.oldest })
     };
     env.blocking(finish).await?;
     Ok(Filled { at: whole.at, facts })

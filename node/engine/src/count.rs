@@ -1,8 +1,9 @@
 //! Counts the facts of a pattern in some graphs by reading them. The statistics of views are those of all graphs.
 
 use crate::context::Context;
-use crate::{Graphs, Read, Result};
+use crate::{Read, Result};
 use beam_wire::TermId;
+use beam_wire::graphs::Graphs;
 use beam_wire::message::query::Estimate;
 use foldhash::HashSet;
 use futures::TryStreamExt;

@@ -3,7 +3,6 @@
 use super::Result;
 use super::ids::{Id, Ids, KeyTerms};
 use super::terms::EncodedTerms;
-use crate::dataset::Graphs;
 use crate::release::Page;
 use crate::source::Fragments;
 use crate::update::overlay::Planned;
@@ -12,6 +11,7 @@ use crate::{Clears, Remote};
 use beam_wire::TermId;
 use beam_wire::env::Control;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
+use beam_wire::graphs::Graphs;
 use beam_wire::message::query::Estimate;
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::spatial::Window;

@@ -88,7 +88,7 @@ pub use context::Options;
 pub use data::{
     Data, Dictionary, FactPage, Facts, GraphSizes, IdSet, Indexed, ListScan, Property, Proposed, Read, WindowObjects,
 };
-pub use dataset::{Choices, DefaultGraph, Graphs, includes};
+pub use dataset::{Choices, DefaultGraph, includes};
 pub use error::QueryError;
 pub use fragment::{ALL_ID_PREFIXES, Spool, Spooled, centres_of, execute_fragment, id_prefix};
 pub use ids::{Id, Ids, KeyTerms};
@@ -101,7 +101,7 @@ pub use parse::{Emptied, Query, Request, Text, Update, Written, decode};
 pub use remote::Remote;
 pub use rewrite::{Optimization, check_written_graph};
 pub use rights::{Rights, graph_name};
-pub use search::{TEXT_QUERY, literal_text};
+pub use search::TEXT_QUERY;
 pub use shacl::{Affected, ScopedShapes, ShapesSummary, Usage as ShapesUsage, Write};
 pub use source::{BATCH_MAX, Centres, FactPages, Found, Fragment, Fragments, Source};
 pub use spill::ScratchSpace;

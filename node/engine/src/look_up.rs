@@ -3,8 +3,8 @@
 use crate::Result;
 use crate::context::{Context, Cx};
 use crate::data::Read;
-use crate::dataset::Graphs;
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::graphs::Graphs;
 use beam_wire::{Fact, TermId};
 use futures::TryStreamExt;
 use std::collections::{BTreeMap, BTreeSet};

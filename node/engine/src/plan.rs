@@ -4,7 +4,6 @@ use super::Result;
 use super::batch::{Batch, Var, WEIGHT};
 use super::bits::Bits;
 use super::cost::Choices;
-use super::dataset::Graphs;
 use super::expression::{Expression, FilterText};
 use super::ids::{Id, Ids};
 use super::kept::IndexKey;
@@ -14,6 +13,7 @@ use crate::fragment::Partitioned;
 use crate::spatial::Nearest;
 use beam_functions::Aggregate;
 use beam_wire::TermId;
+use beam_wire::graphs::Graphs;
 use std::cmp::Ordering;
 
 /// Each branch has a copy of its consumer.

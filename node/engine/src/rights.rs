@@ -1,10 +1,11 @@
 //! Rights on graphs. They hold where facts enter an evaluation and where changes leave it, so no text can get around them.
 
-use super::dataset::{Graphs, includes, is_alias};
+use super::dataset::{includes, is_alias};
 use super::error::QueryError;
 use super::source::{BATCH_MAX, Found, Fragments, Source};
 use beam_sparql::algebra::{Operation, Transfer};
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::graphs::{Graphs, only};
 use beam_wire::message::scope::{GRAPHS_MAX, GraphSet, Scope};
 use beam_wire::settings::IndexDefinition;
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH};
@@ -100,11 +101,6 @@ impl Rights {
     pub(super) fn restrict<'s>(&'s self, source: &'s dyn Source) -> impl Source {
         Restricted { source, rights: self }
     }
-}
-
-/// The pattern of one graph.
-pub(super) fn only(graph: TermId) -> GraphPattern {
-    if graph == TermId::DEFAULT_GRAPH { GraphPattern::Default } else { GraphPattern::Named(graph) }
 }
 
 /// A graph in a message; none is the default graph.

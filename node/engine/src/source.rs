@@ -1,11 +1,11 @@
 //! Where facts come from: the only interface between a query and the cluster.
 
-use crate::dataset::Graphs;
 use crate::fragment::{Spool, Spooled};
 use crate::update::overlay::Planned;
 use crate::{Clears, Schemas};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
+use beam_wire::graphs::Graphs;
 use beam_wire::message::fragment::FragmentOptions;
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, Traffic, Traversal};
 use beam_wire::message::request::PartialOptions;

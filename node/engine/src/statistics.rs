@@ -7,12 +7,12 @@
 use crate::Result;
 use crate::context::{Context, lock};
 use crate::count::count_up_to;
-use crate::dataset::Graphs;
 use crate::plan::Slot;
 use crate::tuning::{OBSERVED_MIN, PREDICATES, SELECTIVITY};
 use crate::values::IdRanges;
 use beam_wire::TermId;
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::graphs::Graphs;
 use beam_wire::message::query::{Estimate, Wanted};
 use foldhash::HashMap;
 use std::collections::BTreeSet;

@@ -18,7 +18,7 @@ use beam_backup::continuous::prune;
 use beam_backup::database::Source;
 use beam_control::partitions::describe;
 use beam_remote::view::RemoteViews;
-use beam_view::storage::StoreOptions;
+use beam_store::StoreOptions;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::message::ownership::LogBackupUpdate;

@@ -24,7 +24,7 @@ use beam_fanout::snapshot::{Progress, Wanted};
 use beam_rdf::quads::QuadsError;
 use beam_rdf::write::text;
 use beam_remote::view::{RemoteViews, Views};
-use beam_view::storage::StoreOptions;
+use beam_store::StoreOptions;
 use beam_wire::database::{Catalog, DatabaseName};
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;

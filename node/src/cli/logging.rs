@@ -35,7 +35,8 @@ const MOVED: &[(&str, &[&str])] = &[
     ("upgrade", &["beam_control::upgrade"]),
     ("verify", &["beam_control::verify"]),
     ("view::bootstrap", &["beam_view::bootstrap", "beam_remote::copy"]),
-    ("view", &["beam_view", "beam_remote::copy"]),
+    ("view::storage", &["beam_store"]),
+    ("view", &["beam_view", "beam_store", "beam_remote::copy"]),
 ];
 
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();

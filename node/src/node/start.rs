@@ -17,7 +17,7 @@ use beam_log::recovery::restore::Stage;
 use beam_log::storage::options::StoreOptions as LogStoreOptions;
 use beam_quarantine::Guard;
 use beam_remote::log::RemoteLog;
-use beam_view::storage::StoreOptions;
+use beam_store::StoreOptions;
 use beam_view::{ClusterContext, History, ViewOptions, ViewRole};
 use beam_wire::command::{Command, FORMAT, Genesis};
 use beam_wire::env::{Env, Watched};

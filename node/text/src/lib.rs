@@ -25,6 +25,7 @@
 mod analyze;
 mod highlight;
 mod index;
+mod literal;
 mod parse;
 mod query;
 mod rank;
@@ -36,6 +37,7 @@ mod word;
 pub use analyze::{ANALYSIS_VERSION, has_language};
 pub use highlight::{Highlight, OptionError};
 pub use index::{IndexBuilder, InvertedIndex};
+pub use literal::literal_text;
 pub use parse::SyntaxError;
 pub use query::{Profile, Query, Weights};
 pub use rank::{FactCounts, Ranking};

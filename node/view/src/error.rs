@@ -1,8 +1,8 @@
 //! Why a view does not start, or stops.
 
 use super::apply::{ApplyError, Pace};
-use super::storage::{OpenError, StorageError};
 use beam_control::verify::compare::Finding;
+use beam_store::{OpenError, StorageError};
 use beam_wire::{CallError, Code, Epoch, LogIndex};
 use futures::FutureExt;
 use std::any::Any;

@@ -3,7 +3,8 @@
 //! A view reads the log in order and applies it to the index on its disk. Whether a transaction is committed follows
 //! from the log alone ([`verdicts`]), so all views reach the same verdict without asking each other.
 //!
-//! The way in is [`ViewRole::start`]. Backups and tools read the directory of a view through [`stopped`] and [`storage`].
+//! The way in is [`ViewRole::start`]. Backups and tools read the directory of a view through [`stopped`]. The data on disk is
+//! the job of [`beam_store`].
 //!
 //! | module | its job |
 //! | --- | --- |
@@ -11,7 +12,6 @@
 //! | [`bootstrap`] | copying data from replicas, and letting them copy |
 //! | [`apply`] | applies entries: the only place that changes facts |
 //! | [`verdicts`] | which transactions are committed, and checkpoints of what that depends on |
-//! | [`storage`] | the data on disk, and its checksums |
 //! | [`lookup`] | finds facts and terms as they were at one exact version |
 //! | [`query`] | gives columns and statistics to the engine, for the queries that run in this view |
 //! | [`serve`] | answers calls of other nodes; [`refusal`] lists why one is refused |
@@ -36,7 +36,6 @@
 
 mod apply;
 mod bootstrap;
-mod disk_space;
 mod error;
 mod integrity;
 mod lifecycle;
@@ -48,11 +47,11 @@ pub mod restore;
 mod serve;
 mod status;
 pub mod stopped;
-pub mod storage;
 pub mod verdicts;
 pub mod vitals;
 
 pub use apply::History;
+pub use bootstrap::target::StoreTarget;
 pub use error::ViewError;
 pub use lifecycle::options::{ClusterContext, ViewOptions};
 pub use lifecycle::role::ViewRole;

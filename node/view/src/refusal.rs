@@ -199,7 +199,7 @@ impl From<Refusal> for CallError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::StorageError;
+    use beam_store::StorageError;
     use std::io::ErrorKind;
 
     #[test]

@@ -2,8 +2,8 @@
 
 use crate::lifecycle::holdings::Holdings;
 use crate::lifecycle::instance::Instance;
-use crate::storage::OpenError;
 use crate::{ViewError, ViewOptions};
+use beam_store::OpenError;
 use beam_wire::env::Env;
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::ViewVerifyReply;

@@ -419,7 +419,7 @@ impl Drop for CallGuard {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::storage::StorageError;
+    use beam_store::StorageError;
     use beam_wire::error::Retry;
     use beam_wire::{CallError, Code};
     use futures::FutureExt;

@@ -1,8 +1,8 @@
 //! Reads the data of views that do not run, for an export without a cluster. Their directories stay as they are.
 
 use super::lookup::read_term;
-use super::storage::{BorrowedStore, OpenError, Selection, Snapshot, StorageError};
 use beam_segments::{Lifetimes, Order};
+use beam_store::{BorrowedStore, OpenError, Selection, Snapshot, StorageError};
 use beam_wire::database::Catalog;
 use beam_wire::message::view::Served;
 use beam_wire::{DatabaseId, Fact, LogIndex, Name, Range, Space, Term, TermId, Version};

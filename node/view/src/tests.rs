@@ -4,11 +4,11 @@ use self::model::{Attempt, Model};
 use super::apply::{Applied, Applier, ApplyError, ApplyOptions, Run};
 use super::integrity::{Scan, compute_checksums};
 use super::lookup::{At, Lookup, LookupError, Request, read_term};
-use super::storage::checksums::{Checksum, ChecksumRanges, Unavailable, hash_fact};
-use super::storage::{FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions};
 use super::verdicts::outcomes::Outcome;
-use crate::storage::Frequent;
 use beam_segments::{Lifetimes, Order};
+use beam_store::Frequent;
+use beam_store::checksums::{Checksum, ChecksumRanges, Unavailable, hash_fact};
+use beam_store::{FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::Served;
@@ -62,7 +62,7 @@ pub(super) fn open_with(
     let options = StoreOptions::tiny();
     // While another test starts a process, that has copies of all locks for a moment, also of those that were just released.
     let mut attempts = (0..100_000).map(|_| Store::open(directory, &model::cluster(), serves, &options));
-    let opened = attempts.find(|opened| !matches!(opened, Err(crate::storage::OpenError::InUse { .. })));
+    let opened = attempts.find(|opened| !matches!(opened, Err(beam_store::OpenError::InUse { .. })));
     let store = opened.expect("the directory is still in use").unwrap();
     let applier = Applier::open(store.clone(), apply_options(checkpoint_indexes, history)).unwrap();
     (store, applier)
@@ -117,10 +117,10 @@ pub(super) fn while_merging<T>(store: &Store, chance: &mut StdRng, change: impl 
             PruneStep::Job(job) => Some(job),
             PruneStep::Wait | PruneStep::Done => None,
         },
-        2 => store.next_job(super::storage::Activity::Resting).unwrap(),
-        _ => store.next_job(super::storage::Activity::Writing).unwrap(),
+        2 => store.next_job(beam_store::Activity::Resting).unwrap(),
+        _ => store.next_job(beam_store::Activity::Writing).unwrap(),
     };
-    let write = |job: super::storage::Job| job.write(&|| false).unwrap();
+    let write = |job: beam_store::Job| job.write(&|| false).unwrap();
     let (written, changed) = match chance.random_bool(0.5) {
         true => (job.map(write), change()),
         false => {

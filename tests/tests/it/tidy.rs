@@ -65,7 +65,7 @@ const FLOORS: [&[&str]; 10] = [
     &["wire", "node/functions"],
     &["certs", "node/disk", "node/rdf", "node/sparql", "node/text"],
     &["client", "node/quarantine", "node/remote", "node/web"],
-    &["node/control", "node/engine"],
+    &["node/control", "node/engine", "node/store"],
     &["node/fanout"],
     &["node/log", "node/view", "node/api", "node/gateway"],
     &["node/backup"],
@@ -263,7 +263,7 @@ fn only_rdf_and_the_engine_use_oxigraph_crates() {
 fn only_the_reader_of_earlier_layouts_uses_fjall() {
     assert_none(
         "only the reader of earlier layouts uses fjall",
-        violations(&product(), &["fjall::"], &["node/view/src/storage/released/"]),
+        violations(&product(), &["fjall::"], &["node/store/src/released/"]),
     );
 }
 

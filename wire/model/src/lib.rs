@@ -11,6 +11,7 @@ pub mod database;
 pub mod error;
 pub mod fact;
 pub mod failure;
+pub mod graphs;
 pub mod identity;
 pub mod ids;
 pub mod own;

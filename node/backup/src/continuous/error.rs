@@ -3,8 +3,8 @@
 use crate::bucket::BucketError;
 use beam_control::health::refusal_choices;
 use beam_log::storage::error::StoreError;
+use beam_store::{OpenError, StorageError};
 use beam_view::ViewError;
-use beam_view::storage::{OpenError, StorageError};
 use beam_wire::message::ownership::BackupRefusal;
 use beam_wire::{CallError, Name};
 

@@ -17,7 +17,7 @@ use crate::bucket::Bucket;
 use crate::export::stopped::{AllFacts, StoppedError, StoppedViews};
 use crate::restore::{Consent, DirectoryBackup};
 use beam_disk::private;
-use beam_view::storage::{OpenError, Store};
+use beam_store::{OpenError, Store};
 use beam_wire::database::{Database, DatabaseName};
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;

@@ -4,7 +4,7 @@ use super::catalog::Parts;
 use super::names::{BASES, BaseName, TWIN, part_object};
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
-use beam_view::storage::{IMAGE_LAYOUTS, LAYOUT};
+use beam_store::{IMAGE_LAYOUTS, LAYOUT};
 use beam_wire::env::Env;
 use beam_wire::message::log::LogIdentity;
 use beam_wire::message::view::{FileHashes, Served};

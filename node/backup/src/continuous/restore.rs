@@ -22,10 +22,10 @@ use crate::restore::{Relation, Restored, Target};
 use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;
-use beam_remote::copy::target::{self, wait_for_room};
+use beam_remote::copy::target::{Target as _, wait_for_room};
+use beam_store::{CutOrder, Download, HeldRanges, Image, OpenError, Reserve, StorageError, Store, StoreOptions};
 use beam_view::restore::copy_checkpoint;
-use beam_view::storage::{CutOrder, Download, HeldRanges, Image, OpenError, StorageError, Store, StoreOptions};
-use beam_view::{ViewError, ViewOptions};
+use beam_view::{StoreTarget, ViewError, ViewOptions};
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
 use beam_wire::{LogIndex, Name, Version};
@@ -249,7 +249,7 @@ async fn fetch_part(
     part: Part,
     download: &Download,
 ) -> Result<()> {
-    wait_for_room(env, || target::Target::has_room(store)).await;
+    wait_for_room(env, || store.has_room(Reserve::Copying)).await;
     let bytes = bucket.get(env, &part.object).await?;
     let (download, start) = (download.clone(), file.hashes.block(part.blocks.start).start);
     let write = move || {
@@ -300,13 +300,13 @@ async fn repartition(
 
         let wanted = Vec::from_iter(pieces.iter().filter(|(of, _)| *of == holder).map(|(_, served)| *served));
         let order = CutOrder { at, wanted: HeldRanges::new(&wanted), receiver: store.held().clone() };
-        wait_for_room(env, || target::Target::has_room(&store)).await;
+        wait_for_room(env, || store.has_room(Reserve::Copying)).await;
         let into = store.clone();
         env.blocking_aside(move || into.add_cut_of(&image.snapshot(), &order)).await?;
     }
     remove(env, &directory).await?;
     let at = Version { epoch: base.version.epoch, index: at };
-    Ok(env.blocking(move || target::Target::finish_copy(&store, at, oldest)).await?)
+    Ok(env.blocking(move || StoreTarget(store).finish_copy(at, oldest)).await?)
 }
 
 /// Deletes the directory of a store. The tasks of a view that has just stopped may hold it for a moment.

@@ -4,10 +4,10 @@ use super::{Block, Compiler};
 use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
-use crate::dataset::Graphs;
 use crate::plan::{Modifier, Node, Slot};
 use beam_sparql::Peer;
 use beam_sparql::algebra::{Expression, Name, Pattern, TermPattern, TriplePattern};
+use beam_wire::graphs::Graphs;
 use oxrdf::{NamedNode, Variable};
 
 impl Compiler<'_> {

@@ -7,7 +7,7 @@ use super::exists::Outer;
 use crate::Result;
 use crate::batch::{Batch, Var};
 use crate::bits::Bits;
-use crate::dataset::{Graphs, is_alias};
+use crate::dataset::is_alias;
 use crate::ids::{Id, UNBOUND};
 use crate::inference::Tier;
 use crate::plan::{Action, Mode, Modifier, Role, Slot, Triple};
@@ -17,6 +17,7 @@ use crate::statistics::Estimated;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern, Values};
 use beam_wire::TermId;
+use beam_wire::graphs::Graphs;
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH};
 use std::mem::{replace, take};
 

@@ -11,9 +11,9 @@ use crate::Result;
 use crate::batch::{Batch, Var};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
-use crate::dataset::Graphs;
 use crate::plan::{Action, Consumer, Join, Partial, Place, Slot, Sort, Step, Triple};
 use crate::tuning::SKIPPED_PER_FACT;
+use beam_wire::graphs::Graphs;
 
 /// The positions of the centre.
 pub const SUBJECT: usize = 0;

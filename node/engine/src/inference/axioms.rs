@@ -2,9 +2,9 @@
 
 use super::vocabulary::IDS;
 use crate::context::Cx;
-use crate::dataset::Graphs;
 use crate::look_up::{Key, look_up};
 use crate::{Held, Result};
+use beam_wire::graphs::Graphs;
 use beam_wire::{Fact, TermId};
 use std::collections::{BTreeMap, BTreeSet};
 

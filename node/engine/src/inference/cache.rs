@@ -6,9 +6,10 @@
 use super::ontology::{Ontology, OntologyGraphs};
 use super::{Schema, read};
 use crate::context::{Context, Cx, Options, lock};
-use crate::dataset::{Graphs, readable};
+use crate::dataset::readable;
 use crate::update::overlay::Planned;
 use crate::{Data, Limits, QueryError, Result};
+use beam_wire::graphs::Graphs;
 use beam_wire::message::log::LogIdentity;
 use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::settings::{RESERVED, Ruleset};

@@ -2,13 +2,13 @@
 
 use super::Schema;
 use crate::context::Cx;
-use crate::dataset::{Graphs, includes, readable};
+use crate::dataset::{includes, readable};
 use crate::look_up::{Key, look_up, pattern};
 use crate::rewrite::graphs_meant_by;
-use crate::rights::only;
 use crate::update::PATHS_MAX;
 use crate::{Reads, Result};
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::graphs::{Graphs, only};
 use beam_wire::settings::{ONTOLOGY_GRAPH, RESERVED};
 use beam_wire::{Fact, Term, TermId};
 use std::collections::BTreeSet;

@@ -5,11 +5,11 @@
 
 use crate::Result;
 use crate::context::Cx;
-use crate::dataset::Graphs;
 use crate::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
 use beam_sparql::algebra::Expression;
 use beam_text::{substrings_of_regex, substrings_of_text};
 use beam_wire::TermId;
+use beam_wire::graphs::Graphs;
 use beam_wire::message::search::{Search, TextQuery, TextStatistics};
 use beam_wire::settings::IndexDefinition;
 use oxrdf::Variable;

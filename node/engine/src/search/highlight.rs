@@ -3,13 +3,13 @@
 //! Only the hits that remain after the limit are highlighted, a batch at a time. Views take no part in it.
 
 use super::arguments::Arguments;
-use super::scan::{analysis_steps, literal_text};
+use super::scan::analysis_steps;
 use crate::batch::{Batch, KEY};
 use crate::context::Cx;
 use crate::terms::Slices;
 use crate::{Id, QueryError, Result};
 use beam_functions::TERM_BYTES_MAX;
-use beam_text::{Highlight, Query};
+use beam_text::{Highlight, Query, literal_text};
 use beam_wire::message::search::Hit;
 use beam_wire::settings::{Analyzer, TextIndex};
 use oxrdf::{Literal, Term};
@@ -50,10 +50,10 @@ impl<'a> Highlighter<'a> {
                 let object = objects.cell(KEY, row);
                 let (text, tag) = terms.get(object).and_then(literal_text).ok_or_else(QueryError::term_missing)?;
                 let query = self.query_of(&hits[row]);
-                meter.prepare_for(ANALYSES * analysis_steps(&text, query)).await?;
+                meter.prepare_for(ANALYSES * analysis_steps(text, query)).await?;
                 meter.take(Highlight::SCRATCH_BYTES * text.len())?;
 
-                let marked = self.options.apply(query, &text, &tag, TERM_BYTES_MAX).ok_or_else(too_large)?;
+                let marked = self.options.apply(query, text, tag, TERM_BYTES_MAX).ok_or_else(too_large)?;
                 meter.take(marked.len())?;
                 literals.push(cx.ids.add(in_language_of(&terms.term(object)?, marked))?);
                 meter.set_reserved(0);

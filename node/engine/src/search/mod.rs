@@ -13,13 +13,10 @@ mod highlight;
 mod limit;
 mod scan;
 
-pub use scan::literal_text;
-
 use crate::batch::{Batch, Rows};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
 use crate::cost::Cost;
-use crate::dataset::Graphs;
 use crate::fragment::Printer;
 use crate::memory::Held;
 use crate::plan::Slot;
@@ -30,6 +27,7 @@ use arguments::Arguments;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::graphs::Graphs;
 use beam_wire::message::search::{Hit, Search, SearchReply, TextQuery, TextStatistics};
 use beam_wire::settings::{DEFAULT_GRAPH, IndexDefinition, RESERVED, TextIndex};
 use beam_wire::term::InlineValue;

@@ -4,17 +4,15 @@ use super::HIT_BYTES;
 use crate::batch::{Batch, KEY};
 use crate::context::{Context, Cx, Options};
 use crate::data::Read;
-use crate::dataset::Graphs;
 use crate::release::Releaser;
-use crate::terms::{Slices, borrow};
+use crate::terms::Slices;
 use crate::values::IdRange;
 use crate::{QueryError, Result};
-use beam_text::{Query, has_language};
+use beam_text::{Query, has_language, literal_text};
+use beam_wire::graphs::Graphs;
 use beam_wire::message::search::{Hit, Search, TextStatistics};
-use beam_wire::{Fact, Term, TermId, codec};
+use beam_wire::{Fact, TermId};
 use futures::TryStreamExt;
-use oxrdf::TermRef;
-use std::borrow::Cow;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The work of analyzing a byte, in nanoseconds, and as much again for so many words of the query.
@@ -50,10 +48,10 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
             for row in rows {
                 let (text, tag) =
                     terms.get(batch.cell(object, row)).and_then(literal_text).ok_or_else(QueryError::term_missing)?;
-                meter.prepare_for(analysis_steps(&text, query)).await?;
-                let profile = query.profile(&text, &tag);
+                meter.prepare_for(analysis_steps(text, query)).await?;
+                let profile = query.profile(text, tag);
                 profile.add_to(&mut statistics);
-                if has_language(&tag, search.language.as_deref()) && query.score(&profile, &any_weights).is_some() {
+                if has_language(tag, search.language.as_deref()) && query.score(&profile, &any_weights).is_some() {
                     meter.take(HIT_BYTES + profile.bytes())?;
                     let term = |var| cx.ids.term_id(batch.cell(var, row));
                     let fact = Fact {
@@ -82,13 +80,4 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
 /// The work of matching a text with a query.
 pub fn analysis_steps(text: &str, query: &Query) -> usize {
     text.len() * BYTE_STEPS * (1 + query.len() / WORDS_PER_ANALYSIS)
-}
-
-/// The lexical form and the language tag of an encoded literal.
-pub fn literal_text(encoded: &[u8]) -> Option<(Cow<'_, str>, Cow<'_, str>)> {
-    if let Some(TermRef::Literal(literal)) = borrow(encoded) {
-        return Some((literal.value().into(), literal.language().unwrap_or_default().into()));
-    }
-    let Ok(Term::LangLiteral { lexical, language, .. }) = codec::decode(encoded) else { return None };
-    Some((lexical.into(), language.into()))
 }

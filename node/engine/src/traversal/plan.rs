@@ -5,10 +5,10 @@ use crate::Result;
 use crate::batch::Batch;
 use crate::bits::Bits;
 use crate::context::Cx;
-use crate::dataset::Graphs;
 use crate::ids::Id;
 use crate::plan::{Action, Join, Mode, Path, Slot, Step, Triple};
 use beam_wire::env::Size;
+use beam_wire::graphs::Graphs;
 use beam_wire::message::query::{Transition, Traversal};
 use foldhash::HashMap;
 

@@ -4,10 +4,10 @@ use super::automaton::{Automaton, Key, Lists};
 use crate::Result;
 use crate::context::Options;
 use crate::data::{Data, Read};
-use crate::dataset::Graphs;
 use crate::ids::{Id, Ids, Room, UNBOUND};
 use beam_wire::TermId;
 use beam_wire::env::Size;
+use beam_wire::graphs::Graphs;
 use beam_wire::message::query::{AdjacencyLists, Traversal};
 use futures::TryStreamExt;
 

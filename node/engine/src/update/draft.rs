@@ -7,10 +7,10 @@
 
 use super::overlay::{Overlay, Planned};
 use super::{Changes, Large, Plan, Reads, StreamedMap, Written, within_deadline};
-use crate::rights::only;
 use crate::{Held, Limits, Result, Rights, Source, Update};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::graphs::only;
 use beam_wire::message::open::Edit;
 use beam_wire::message::scope::GRAPHS_MAX;
 use beam_wire::settings::RESERVED;

@@ -5,9 +5,9 @@
 use super::overlay::{FACT_BYTES, Overlay, Planned};
 use super::{Change, FACT_STEPS, Plan, keep};
 use crate::dataset::includes;
-use crate::rights::only;
 use crate::{BATCH_MAX, QueryError, Result, Source};
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
+use beam_wire::graphs::only;
 use beam_wire::message::open::{Edit, Graphs};
 use beam_wire::settings::RESERVED;
 use beam_wire::term::TermError;

@@ -2,11 +2,11 @@
 
 use super::{Changes, Large};
 use crate::dataset::includes;
-use crate::rights::only;
 use crate::{BATCH_MAX, Held, Limits, Memory, QueryError, Source};
 use beam_rdf::read::Quad;
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
+use beam_wire::graphs::only;
 use beam_wire::message::api::Effect;
 
 /// The most facts of an update whose existence is looked up: 16 look-ups.

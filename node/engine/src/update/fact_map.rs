@@ -6,9 +6,10 @@
 use super::all_graphs::{self, is_in_all_graphs};
 use super::template::constant;
 use crate::dataset::includes;
-use crate::rights::{Rights, only, single};
+use crate::rights::{Rights, single};
 use beam_sparql::algebra::{Modify, Name, Pattern as Where, Quads, TermPattern};
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
+use beam_wire::graphs::only;
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH};
 use beam_wire::{Term, TermId};
 use oxrdf::Variable;

@@ -10,11 +10,12 @@
 //! write that the caller cannot see affects the read set.
 
 use crate::Rights;
-use crate::rights::{only, single};
+use crate::rights::single;
 use beam_wire::TermId;
 use beam_wire::command::{AccessPath, READS_MAX};
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::graphs::only;
 use beam_wire::message::scope::GRAPHS_MAX;
 use beam_wire::settings::RESERVED;
 use std::collections::{BTreeSet, HashSet};

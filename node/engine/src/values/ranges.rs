@@ -5,7 +5,7 @@
 //! A set that has a term for a filter also has its canonical form, so a [`ValueOrder`](super::ValueOrder) finds the hashes that matter.
 
 use beam_wire::TermId;
-use beam_wire::term::Family;
+use beam_wire::term::{Family, LOWEST_LITERAL};
 use std::sync::Arc;
 
 /// The term ids from one to another.
@@ -28,7 +28,7 @@ impl IdRange {
 
     /// All literals.
     pub fn literals() -> IdRange {
-        IdRange::of_test("isLITERAL").expect("it is a test")
+        IdRange { first: LOWEST_LITERAL, ..IdRange::ALL }
     }
 
     /// All IRIs.
@@ -59,7 +59,7 @@ impl IdRange {
             "isIRI" => first_of(Family::Iri),
             "isBLANK" => first_of(Family::Blank),
             "isTRIPLE" => first_of(Family::Triple),
-            "isLITERAL" => first_of(Family::Other).map(|lowest| IdRange { first: lowest.first, ..IdRange::ALL }),
+            "isLITERAL" => Some(IdRange::literals()),
             _ => None,
         }
     }

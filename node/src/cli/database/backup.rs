@@ -7,7 +7,7 @@ use beam_backup::bucket::Bucket;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::drill::Scratch;
 use beam_backup::continuous::extract::{Batch, extract};
-use beam_view::storage::StoreOptions;
+use beam_store::StoreOptions;
 use beam_wire::env::Env;
 use beam_wire::time::When;
 use beam_wire::{DatabaseName, Term, TermId, Timestamp, Version};

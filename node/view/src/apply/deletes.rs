@@ -5,8 +5,8 @@
 
 use super::facts::{CountChanges, counter_of};
 use super::writes::{Transactions, Writes};
-use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact};
-use crate::storage::{Doomed, DoomedRows, Frequent, LiveFact, Snapshot, StorageError, Store, WrittenTombstones};
+use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
+use beam_store::{Doomed, DoomedRows, Frequent, LiveFact, Snapshot, StorageError, Store, WrittenTombstones};
 use beam_wire::{DatabaseId, Fact, LogIndex};
 
 /// The facts that may be left, 68 bytes each.

@@ -21,8 +21,8 @@
 
 use super::applier::Applier;
 use super::preparation::{BATCH_PARTS_MAX, Preparation};
-use crate::storage::StorageError;
 use crate::verdicts::{Owner, WrittenFacts};
+use beam_store::StorageError;
 use beam_wire::LogIndex;
 
 /// Transactions that are drafted at once. Each keeps its newest parts in memory.

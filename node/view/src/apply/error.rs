@@ -1,7 +1,7 @@
 //! Why a view cannot apply an entry.
 
-use crate::storage::StorageError;
 use crate::verdicts::{JudgeError, UnknownFormat};
+use beam_store::StorageError;
 use beam_wire::{Epoch, LogIndex, Name};
 
 /// Why a view cannot continue.

@@ -1,8 +1,8 @@
 //! Writes the facts of committed transactions.
 
 use super::writes::{Transactions, Write, Writes};
-use crate::storage::checksums::{Checksum, ChecksumChanges, ChecksumRanges, hash_fact};
-use crate::storage::{Batch, Clear, Progress, Snapshot, StorageError};
+use beam_store::checksums::{Checksum, ChecksumChanges, ChecksumRanges, hash_fact};
+use beam_store::{Batch, Clear, Progress, Snapshot, StorageError};
 use beam_wire::{Fact, LogIndex, TermId};
 use std::collections::BTreeMap;
 

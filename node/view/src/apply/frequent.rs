@@ -1,8 +1,8 @@
-//! Decides when a view gives up the rows of [frequent objects](crate::storage::Frequent).
+//! Decides when a view gives up the rows of [frequent objects](beam_store::Frequent).
 
 use super::{Applier, ApplyError};
-use crate::storage::Snapshot;
 use beam_segments::{Order, Table};
+use beam_store::Snapshot;
 use beam_wire::DatabaseId;
 use beam_wire::env::Size;
 use std::collections::{BTreeMap, BTreeSet};

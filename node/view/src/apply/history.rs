@@ -1,9 +1,8 @@
 //! How far back a view can be read.
 
 use super::applier::Applier;
-use crate::disk_space::Reserve;
-use crate::storage::Batch;
 use crate::verdicts::Timeline;
+use beam_store::{Batch, Reserve};
 use beam_wire::message::view::{MarkKey, Marks};
 use beam_wire::{LogIndex, Timestamp};
 use std::time::Duration;

@@ -6,11 +6,11 @@
 use super::applier::{Applied, Applier};
 use super::error::ApplyError;
 use super::facts::{CountChanges, counter_of, write_counts};
-use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact};
-use crate::storage::{
+use beam_segments::{Lifetimes, Order};
+use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
+use beam_store::{
     Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Progress, Selection, Snapshot, Step, StorageError, Unsettled,
 };
-use beam_segments::{Lifetimes, Order};
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;
 use beam_wire::{LogIndex, Range, Space, TermId};

@@ -2,8 +2,8 @@
 //!
 //! A view of one partition among many drops most facts and terms here, so they take no memory and no time in the rest of its run.
 
-use crate::storage::HeldRanges;
 use crate::verdicts::WrittenFacts;
+use beam_store::HeldRanges;
 use beam_wire::Space;
 use beam_wire::command::FactRef;
 

@@ -1,8 +1,8 @@
 //! Adds the terms of a batch's new facts to it, and those that facts of other partitions need.
 
 use super::writes::Transactions;
-use crate::storage::{Batch, HeldRanges, Snapshot, StorageError};
 use crate::verdicts::WrittenFacts;
+use beam_store::{Batch, HeldRanges, Snapshot, StorageError};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{DatabaseId, Space, TermId, codec};
 use bytes::BytesMut;

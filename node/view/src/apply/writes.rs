@@ -3,10 +3,10 @@
 //! Terms are numbered as they come, and writes are sorted by these numbers. So they are small, and stay about in the order of their
 //! entries, whose data is then in the processor's cache.
 
-use crate::storage::checksums::ChecksumRanges;
-use crate::storage::{Frequent, Snapshot, StorageError};
 use crate::verdicts::WrittenFacts;
 use beam_segments::keys::{Order, orders};
+use beam_store::checksums::ChecksumRanges;
+use beam_store::{Frequent, Snapshot, StorageError};
 use beam_wire::command::FactRef;
 use beam_wire::{Fact, LogIndex, Space, TermId};
 use foldhash::HashMap;

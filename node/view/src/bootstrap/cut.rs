@@ -1,11 +1,12 @@
 //! Fetches the cuts that views with other ranges write for this one.
 
 use super::image::{Fetcher, ImageError, invalid};
-use crate::storage::{DatabaseCut, Download, LAYOUT, StorageError, Store};
+use crate::StoreTarget;
 use beam_remote::copy::error::{COPY_WITHIN, SILENCE_MAX, silent};
 use beam_remote::copy::progress::Unfinished;
 use beam_remote::copy::receive::{Cuts, Fetched, ReceivedCut};
 use beam_remote::view::{Asking, View, Views};
+use beam_store::{DatabaseCut, Download, LAYOUT, StorageError, Store};
 use beam_wire::env::Env;
 use beam_wire::message::view::{CutChunk, Served, ViewCut};
 use beam_wire::probe::{Branch, reached};
@@ -73,7 +74,7 @@ impl<V: Views> CutCopy<'_, V> {
     }
 }
 
-impl<V: Views> Cuts<Store> for CutCopy<'_, V> {
+impl<V: Views> Cuts<StoreTarget> for CutCopy<'_, V> {
     type Files = CutFiles;
 
     fn fetch<'a>(

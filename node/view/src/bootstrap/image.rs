@@ -3,12 +3,11 @@
 //! One replica sends the manifest and names the files. Their blocks come from all replicas that have the same file. If the copy
 //! fails, the next one asks for a new image, and fetches only the blocks that are not on the disk yet.
 
-use crate::disk_space::Reserve;
-use crate::storage::{Download, Image, LAYOUT, Snapshot, StorageError, Store, is_block};
 use crate::verdicts::evict::log_needed_after;
 use beam_remote::copy::error::{COPY_WITHIN, SILENCE_MAX, silent};
 use beam_remote::copy::target::wait_for_room;
 use beam_remote::view::{Asking, View, Views};
+use beam_store::{Download, Image, LAYOUT, Reserve, Snapshot, StorageError, Store, is_block};
 use beam_wire::env::{Env, Size};
 use beam_wire::message::view::{FileHashes, ImageChunk, ViewBlock, ViewImage};
 use beam_wire::{CallError, Code, LogIndex, codec};

@@ -17,7 +17,7 @@ pub(crate) mod image;
 pub(crate) mod rollback;
 pub(crate) mod shared_scan;
 pub(crate) mod slice;
-mod target;
+pub mod target;
 
 #[cfg(test)]
 mod tests;

@@ -1,11 +1,11 @@
 //! Builds an earlier version of a view from its own old files, as if they were a replica's.
 
 use super::slice::{Slice, Wanted};
-use crate::storage::{Progress, StorageError, Store};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
 use beam_remote::copy::received::Received;
-use beam_remote::copy::target::{Target, wait_for_room};
+use beam_remote::copy::target::wait_for_room;
+use beam_store::{Progress, Reserve, StorageError, Store};
 use beam_wire::LogIndex;
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
@@ -61,7 +61,7 @@ async fn copy_range(
 ) -> Result<(), StorageError> {
     let mut next = Some(Bytes::new());
     while let Some(key) = next {
-        wait_for_room(env, || Target::has_room(new)).await;
+        wait_for_room(env, || new.has_room(Reserve::Copying)).await;
         let (from, into) = (old.clone(), new.clone());
         let (records, rest) = env.blocking_aside(move || copy_some(&from, &into, served, at, key)).await?;
         report(records);

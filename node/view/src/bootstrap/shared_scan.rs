@@ -13,7 +13,7 @@ use super::slice::{Slice, Wanted, wire_bytes};
 use crate::error::ViewError;
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
-use crate::storage::{StorageError, Store};
+use beam_store::{StorageError, Store};
 use beam_wire::env::Env;
 use beam_wire::message::view::{CopyChunk, KeyInterval};
 use beam_wire::{DatabaseId, Range, Space};

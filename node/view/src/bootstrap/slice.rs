@@ -6,10 +6,10 @@
 //! at its version. Live and past versions of a fact are read together, because a version may become past between two
 //! slices. All stored terms are sent: the copy drops those that none of its facts has.
 
-use crate::storage::{Frequent, Snapshot, StorageError, TermScan};
 use beam_remote::copy::intervals::{Intervals, contains};
 use beam_segments::Lifetimes;
 use beam_segments::keys::{ID_BYTES, Key, Order};
+use beam_store::{Frequent, Snapshot, StorageError, TermScan};
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{CopiedFact, CopiedTerm, CopyChunk, KeyInterval};
 use beam_wire::probe::{Bug, is_planted};

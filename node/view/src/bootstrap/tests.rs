@@ -2,11 +2,11 @@
 
 use super::shared_scan::{SharedScan, Subscription};
 use super::slice::Wanted;
+use crate::StoreTarget;
 use crate::apply::{Applied, Applier};
 use crate::lookup::read_term;
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
-use crate::storage::{Store, StoreOptions};
 use crate::tests::model;
 use crate::tests::model::Model;
 use crate::tests::{all, apply_options, check_checksums, compare, open_with, run, settle};
@@ -19,6 +19,7 @@ use beam_remote::copy::target::Target;
 use beam_remote::testing::view;
 use beam_remote::view::EncodedReplies;
 use beam_remote::view::{Asking, View, Views};
+use beam_store::{Store, StoreOptions};
 use beam_wire::codec::encode;
 use beam_wire::env::Env;
 use beam_wire::env::Sizes;
@@ -244,7 +245,14 @@ async fn copy(cluster: &Cluster, directory: &Path, serves: &[Served], chance: &m
             cluster.left.store(usize::MAX, Ordering::Relaxed);
         }
         let env = cluster.env.clone();
-        let begun = Bootstrap::begin(env.clone(), "me".parse().unwrap(), cluster.clone(), store, serves, LogIndex(0));
+        let begun = Bootstrap::begin(
+            env.clone(),
+            "me".parse().unwrap(),
+            cluster.clone(),
+            StoreTarget(store),
+            serves,
+            LogIndex(0),
+        );
         let copied = env.timeout(Duration::from_secs(10), async { begun.await?.finish().await }).await;
         match copied {
             Ok(copied) => {
@@ -305,7 +313,7 @@ fn a_copy_keeps_no_parts_of_later_entries() {
     let directory = tempfile::tempdir().unwrap();
     let store = opened(directory.path(), &serves);
     store.put_checkpoint(&pieces).unwrap();
-    Target::finish_copy(&store, at, LogIndex(0)).unwrap();
+    StoreTarget(store.clone()).finish_copy(at, LogIndex(0)).unwrap();
 
     let mut restored = model.entries[..at.index.0 as usize].to_vec();
     restored.push(model::begin(at.epoch.0 + 1, at.index.0));
@@ -423,7 +431,8 @@ fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
             let serves = all(Range::ALL);
             let store = opened(directory.path(), &serves);
             let me = "me".parse().unwrap();
-            let begun = Bootstrap::begin(env.clone(), me, cluster.clone(), store, &serves, LogIndex(first));
+            let begun =
+                Bootstrap::begin(env.clone(), me, cluster.clone(), StoreTarget(store), &serves, LogIndex(first));
             match begun.await {
                 Ok(bootstrap) => Some(bootstrap.finish().await.unwrap()),
                 Err(error) => {
@@ -465,7 +474,7 @@ fn a_copy_does_not_wait_for_ever_for_removed_replicas() {
         let store = opened(directory.path(), &serves);
         let me: Name = "me".parse().unwrap();
         let begin = |views: &Cluster| {
-            Bootstrap::begin(env.clone(), me.clone(), views.clone(), store.clone(), &serves, LogIndex(1))
+            Bootstrap::begin(env.clone(), me.clone(), views.clone(), StoreTarget(store.clone()), &serves, LogIndex(1))
         };
         drop(begin(&present).await.unwrap());
         let copied = async { begin(&removed).await?.finish().await }.await;

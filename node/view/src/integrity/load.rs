@@ -4,8 +4,8 @@
 //! the counters. This may take minutes. Views do it while they bootstrap, and report the progress.
 
 use super::scan::compute_checksums;
-use crate::storage::checksums::{Checksum, ChecksumRanges};
-use crate::storage::{Progress, StorageError, Store, Unsettled};
+use beam_store::checksums::{Checksum, ChecksumRanges};
+use beam_store::{Progress, StorageError, Store, Unsettled};
 use beam_wire::LogIndex;
 
 /// Whether the checksums are stored, or the store is empty.

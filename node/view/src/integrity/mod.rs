@@ -1,6 +1,6 @@
 //! Whether the data on a view's disk is the data that was applied.
 //!
-//! Checksums are updated with each entry ([`storage::checksums`](crate::storage::checksums)), so they cannot show
+//! Checksums are updated with each entry ([`beam_store::checksums`]), so they cannot show
 //! a bit that flips on the disk later. A [`Scan`] reads everything and compares it with them.
 
 mod load;

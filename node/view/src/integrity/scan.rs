@@ -4,13 +4,13 @@
 //! of each database, and the verdict checkpoint. So it also finds rows that are missing, or differ from what was written. It reads in slices, so that
 //! look-ups can run in between.
 
-use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, of_frequent};
-use crate::storage::{
-    CheckpointPieces, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Store, StoredFile, TermScan,
-};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::received::check_term;
 use beam_segments::{Lifetimes, Order, keys};
+use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, of_frequent};
+use beam_store::{
+    CheckpointPieces, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Store, StoredFile, TermScan,
+};
 use beam_wire::env::Size;
 use beam_wire::message::view::{KeyInterval, ScanReport, Served};
 use beam_wire::{DatabaseId, LogIndex, SetHash, Space, TermId};

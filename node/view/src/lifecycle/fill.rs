@@ -4,16 +4,17 @@ use super::options::ClusterContext;
 use super::retained::RetainedLog;
 use super::rollback::Refill;
 use super::run::Lifecycle;
+use crate::StoreTarget;
 use crate::apply::Applied;
 use crate::bootstrap::cut::CutCopy;
 use crate::bootstrap::image::{ImageCopy, ImageError};
 use crate::error::ViewError;
-use crate::storage::{StorageError, Store};
 use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::receive::Bootstrap;
 use beam_remote::copy::replicas;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::{RemoteViews, View, Views};
+use beam_store::{StorageError, Store};
 use beam_wire::LogIndex;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::probe::{Branch, reached};
@@ -110,7 +111,8 @@ impl Lifecycle {
                 drop(store);
                 store = self.discard_data().await?;
             }
-            let begun = Bootstrap::begin(env, cluster.node.clone(), views.clone(), store.clone(), serves, first);
+            let target = StoreTarget(store.clone());
+            let begun = Bootstrap::begin(env, cluster.node.clone(), views.clone(), target, serves, first);
             let copied = async {
                 let bootstrap = begun.await?.on_progress(move |records| status.add_copied(records));
                 self.report_checkpoint(&store).await?;
@@ -152,7 +154,7 @@ impl Lifecycle {
     /// Copies all that other views can cut from their files. The rest is left to be copied as rows.
     async fn copy_cuts(
         &self,
-        bootstrap: &Bootstrap<RemoteViews, Store>,
+        bootstrap: &Bootstrap<RemoteViews, StoreTarget>,
         views: &RemoteViews,
         store: &Store,
     ) -> Result<(), BootstrapError<StorageError>> {

@@ -8,10 +8,9 @@
 use super::crashes::Crashes;
 use super::queue::Queue;
 use crate::apply::{Applied, Applier, ApplyError, Pace, Run};
-use crate::disk_space::Reserve;
 use crate::error::{FailedEntries, ViewError, panic_text};
 use crate::status::SharedStatus;
-use crate::storage::{StorageError, Store};
+use beam_store::{Reserve, StorageError, Store};
 use beam_wire::env::Env;
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::ViewState;

@@ -13,7 +13,7 @@ use crate::maintenance::space::free_when_short;
 use crate::maintenance::verify::scan_regularly;
 use crate::serve::service::{CurrentService, ViewService};
 use crate::status::SharedStatus;
-use crate::storage::{OpenError, StorageError};
+use beam_store::{OpenError, StorageError};
 use beam_wire::env::{Env, Task};
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewState, ViewStatusReply};

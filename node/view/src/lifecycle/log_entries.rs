@@ -1,7 +1,7 @@
 //! The stream of entries that a view follows.
 
-use crate::storage::Store;
 use beam_remote::log::{Reader, RemoteLog};
+use beam_store::Store;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Entries, Place};
 use beam_wire::{CallError, LogIndex, Name};

@@ -1,11 +1,10 @@
 //! The options of a view, and its access to the rest of the cluster.
 
 use crate::apply::{CHECKPOINT_INDEXES, History};
-use crate::disk_space::Reserve;
-use crate::storage::StoreOptions;
 use beam_quarantine::Guard;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
+use beam_store::{Reserve, StoreOptions};
 use beam_wire::Name;
 use beam_wire::command::FORMAT;
 use beam_wire::env::Env;

@@ -5,7 +5,7 @@
 
 use crate::apply::{Pace, Run, is_bulk};
 use crate::status::SharedStatus;
-use crate::storage::Store;
+use beam_store::Store;
 use beam_wire::command::Command;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::log::{Entries, Entry};

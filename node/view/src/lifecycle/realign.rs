@@ -10,8 +10,8 @@
 use super::run::{CLOSING_MAX, CLOSING_PAUSE, Data, Lifecycle};
 use super::standing::{Refusers, Way, find_way};
 use crate::error::ViewError;
-use crate::storage::{OpenError, Progress, Rules, StorageError, Store};
 use crate::verdicts::checkpoint;
+use beam_store::{OpenError, Progress, Rules, StorageError, Store};
 use beam_wire::LogIndex;
 use beam_wire::message::log::Base;
 use beam_wire::message::view::{ViewProblem, ViewState};

@@ -1,7 +1,7 @@
 //! What the log nodes say of a view's place, and what follows from that for the view.
 
-use crate::storage::Progress;
 use beam_remote::log::RemoteLog;
+use beam_store::Progress;
 use beam_wire::LogIndex;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Base, LogIdentity, LogProveReply, Place, Standing, shared_up_to};

@@ -6,8 +6,8 @@
 //! both follow from the stories.
 
 use super::version::{LookupError, check_version};
-use crate::storage::{FactVersion, Selection, Snapshot, StorageError, Store, Versions};
 use beam_segments::{Lifetimes, Order};
+use beam_store::{FactVersion, Selection, Snapshot, StorageError, Store, Versions};
 use beam_wire::message::view::{Changed, DifferenceChunk, EntryEffect, GraphChoice, Span, ViewDifference, ViewEffects};
 use beam_wire::{Fact, LogIndex, Space, TermId, Version};
 use std::collections::BTreeMap;

@@ -3,10 +3,10 @@
 use super::plan::Plan;
 use super::row_cache::{CachedFacts, RowCache};
 use super::shared::SharedState;
-use super::version::{At, LookupError, check_version, facts_at};
-use crate::storage::{Frequent, Selection, Snapshot, StorageError, Store, Versions};
+use super::version::{At, LookupError, check_version};
 use crate::verdicts::WriteHistory;
 use beam_segments::Order;
+use beam_store::{Frequent, Selection, Snapshot, StorageError, Store, Versions, facts_at};
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::probe::{Bug, is_planted};

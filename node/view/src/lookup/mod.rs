@@ -7,7 +7,7 @@
 //! A fact was live at version T if one of its versions was inserted at or before T, and not deleted until then. Results in the
 //! [`row_cache`] are used without reading the disk if the write history shows no write since.
 //!
-//! [`Snapshot`]: crate::storage::Snapshot
+//! [`Snapshot`]: beam_store::Snapshot
 
 mod changes;
 mod facts;
@@ -21,4 +21,4 @@ pub use changes::{DifferenceLookup, EffectLookup};
 pub use facts::{Lookup, Request, Slice};
 pub use shared::{SharedState, UncommittedParts};
 pub use terms::{TermLookup, read_term};
-pub use version::{At, LookupError, check_version, facts_at};
+pub use version::{At, LookupError, check_version};

@@ -2,9 +2,9 @@
 //! suffice.
 
 use super::row_cache::Prefix;
-use crate::storage::{Snapshot, StorageError};
 use crate::verdicts::WriteHistory;
 use beam_segments::Order;
+use beam_store::{Snapshot, StorageError};
 use beam_wire::command::AccessPath;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::{LogIndex, Space, TermId};

@@ -1,9 +1,9 @@
 //! The state in memory that look-ups read while entries are applied.
 
 use super::row_cache::RowCache;
-use crate::storage::checksums::Checksums;
 use crate::verdicts::outcomes::Outcomes;
 use crate::verdicts::{Timeline, WriteHistory};
+use beam_store::checksums::Checksums;
 use beam_wire::database::Erasure;
 use beam_wire::message::space::Uncommitted;
 use beam_wire::{DatabaseId, LogIndex};

@@ -1,7 +1,7 @@
 //! Looking up terms by their ids, in the term dictionary.
 
 use super::version::{LookupError, check_version};
-use crate::storage::{Snapshot, StorageError, Store};
+use beam_store::{Snapshot, StorageError, Store};
 use beam_wire::{LogIndex, Term, TermId, Version, codec};
 use bytes::Bytes;
 

@@ -1,8 +1,6 @@
 //! The version that a look-up reads, and why it may fail.
 
-use crate::storage::StorageError;
-use beam_segments::Lifetimes;
-use beam_wire::probe::{Bug, is_planted};
+use beam_store::StorageError;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Version};
 
 /// Why facts or terms cannot be looked up.
@@ -23,15 +21,6 @@ pub enum At {
     Exact(Version),
     /// The newest version of the view, which must not be older than this one.
     AtLeast(Version),
-}
-
-/// The versions of facts that are in the database at an index.
-pub fn facts_at(index: LogIndex) -> Lifetimes {
-    let mut lifetimes = Lifetimes::at(index);
-    if is_planted(Bug::PastOffByOne) {
-        lifetimes.deleted[0] -= 1;
-    }
-    lifetimes
 }
 
 /// Checks that a view can read a version. `oldest` and `applied` are the oldest and newest index that it can read.

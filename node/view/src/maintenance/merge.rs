@@ -3,7 +3,7 @@
 use crate::error::{ViewError, caught};
 use crate::refusal::Refusal;
 use crate::serve::service::{CurrentService, ViewService};
-use crate::storage::{Activity, Job, StorageError, Store};
+use beam_store::{Activity, Job, StorageError, Store};
 use beam_wire::DatabaseId;
 use beam_wire::env::Env;
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ use super::merge::perform;
 use crate::error::{ViewError, caught};
 use crate::refusal::Refusal;
 use crate::serve::service::{CurrentService, ViewService};
-use crate::storage::{PruneStep, Snapshot, StorageError, Store};
+use beam_store::{PruneStep, Snapshot, StorageError, Store};
 use beam_wire::database::Erasure;
 use beam_wire::env::Env;
 use beam_wire::{DatabaseId, LogIndex};
@@ -110,7 +110,7 @@ pub(super) async fn await_expiry(service: &ViewService, wanted: &[(DatabaseId, L
     }
 }
 
-/// Runs [one pass](crate::storage::Store::begin_pruning) in some databases. Returns how long its merges took.
+/// Runs [one pass](beam_store::Store::begin_pruning) in some databases. Returns how long its merges took.
 pub async fn pass(service: &ViewService, of: Erasure, is_thorough: bool) -> Result<Duration, StorageError> {
     let mut worked = Duration::ZERO;
     for database in databases_of(&service.store, of) {

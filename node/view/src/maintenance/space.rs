@@ -3,11 +3,10 @@
 //! Otherwise a delete or a drop would free nothing for as long as the history lasts, and inserts would be refused meanwhile.
 
 use super::prune::{Shortening, give_up_before, pass};
-use crate::disk_space::room_for_inserts;
 use crate::error::{ViewError, caught};
 use crate::refusal::Refusal;
 use crate::serve::service::{CurrentService, ViewService};
-use crate::storage::StorageError;
+use beam_store::{StorageError, room_for_inserts};
 use beam_wire::DatabaseId;
 use beam_wire::env::Env;
 use beam_wire::message::space::{Room, ViewSpace};

@@ -6,9 +6,9 @@
 use crate::integrity::Scan;
 use crate::serve::service::{CurrentService, ViewService};
 use crate::status::SharedStatus;
-use crate::storage::StorageError;
-use crate::storage::checksums::{ChecksumsAt, Unavailable, of_frequent};
 use beam_control::verify::newer_half;
+use beam_store::StorageError;
+use beam_store::checksums::{ChecksumsAt, Unavailable, of_frequent};
 use beam_wire::env::Env;
 use beam_wire::message::view::{RangeChecksum, ScanReport, ViewState, ViewVerify, ViewVerifyReply};
 use beam_wire::quic::Handle;

@@ -9,9 +9,10 @@
 use super::changes::{Searched, between};
 use super::{Result, ViewData, facts};
 use crate::apply::counter_of;
-use beam_engine::{ALL_ID_PREFIXES, Graphs, Ids, Read};
+use beam_engine::{ALL_ID_PREFIXES, Ids, Read};
 use beam_segments::Order;
 use beam_wire::command::AccessPath;
+use beam_wire::graphs::Graphs;
 use beam_wire::settings::RESERVED;
 use beam_wire::{DatabaseId, LogIndex, TermId, codec};
 use foldhash::HashMap;

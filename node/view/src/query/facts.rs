@@ -6,10 +6,10 @@
 use super::route::Route;
 use super::table::TableReader;
 use super::{Result, ViewData, value_orders};
-use crate::storage::StorageError;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{FactPage, Facts, KeyTerms, Read};
 use beam_segments::{Order, Table};
+use beam_store::StorageError;
 use beam_wire::TermId;
 use beam_wire::env::Size;
 use futures::TryStreamExt;

@@ -1,11 +1,12 @@
 //! Lists the named graphs with the numbers of their facts.
 
 use super::{Result, ViewData};
-use crate::storage::GraphCounts;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{GraphSizes, Graphs, Ids, id_prefix};
+use beam_engine::{GraphSizes, Ids, id_prefix};
+use beam_store::GraphCounts;
 use beam_wire::TermId;
 use beam_wire::env::Size;
+use beam_wire::graphs::Graphs;
 use beam_wire::settings::RESERVED;
 use futures::stream::BoxStream;
 use std::sync::Arc;

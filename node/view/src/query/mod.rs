@@ -26,18 +26,18 @@ pub use setting::LastRead;
 pub use statistics::Statistics;
 pub use windows::Naming;
 
-use crate::lookup::{LookupError, check_version, facts_at};
+use crate::lookup::{LookupError, check_version};
 use crate::serve::service::ViewService;
-use crate::storage::{Frequent, Selection, Snapshot, StorageError};
 use crate::verdicts::WriteHistory;
 use beam_engine::{
-    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, GraphSizes, Graphs, Id, IdSet, Ids, Indexed, Read,
-    centres_of,
+    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, GraphSizes, Id, IdSet, Ids, Indexed, Read, centres_of,
 };
 use beam_engine::{FactPage, IdRange, KeyTerms, ListScan, Property, Proposed, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
+use beam_store::{Frequent, Selection, Snapshot, StorageError, facts_at};
 use beam_wire::env::Control;
 use beam_wire::fact::Pattern;
+use beam_wire::graphs::Graphs;
 use beam_wire::message::query::Estimate;
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::spatial::Window;

@@ -13,9 +13,9 @@
 //! entry is searched when a query first needs it.
 
 use super::objects::local_ids;
-use crate::storage::{Layer, Snapshot, StorageError};
 use beam_engine::{Id, IdRange, IdSet};
 use beam_segments::Segment;
+use beam_store::{Layer, Snapshot, StorageError};
 use beam_wire::TermId;
 use beam_wire::env::Size;
 use std::sync::atomic::AtomicU32;

@@ -1,9 +1,8 @@
 //! Reads parts of the order by predicate and object, in which inline numbers and times ascend by value.
 
-use crate::lookup::facts_at;
-use crate::storage::{Snapshot, StorageError};
 use beam_engine::{Id, IdRange, IdRanges, digest};
 use beam_segments::{Order, Segment, Table};
+use beam_store::{Snapshot, StorageError, facts_at};
 use beam_wire::{LogIndex, TermId};
 use std::ops::Range;
 

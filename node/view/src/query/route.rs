@@ -2,8 +2,9 @@
 
 use super::graphs::{Picker, cheaper_graphs};
 use super::{Result, ViewData};
-use beam_engine::{Graphs, Id, IdRange, IdRanges, KeyTerms, Property, Read};
+use beam_engine::{Id, IdRange, IdRanges, KeyTerms, Property, Read};
 use beam_segments::Order;
+use beam_wire::graphs::Graphs;
 use beam_wire::{Fact, Range, Space, TermId};
 
 /// Prefixes of an order, and what is kept of their facts.

@@ -1,10 +1,11 @@
 //! One round of a search in the text index of a view.
 
 use super::{ViewData, objects};
-use crate::storage::{Readable, StorageError, TextPart};
-use beam_engine::{Graphs, IdRange, QueryError};
+use beam_engine::{IdRange, QueryError};
+use beam_store::{Readable, StorageError, TextPart};
 use beam_text::{Query, Ranking};
 use beam_wire::TermId;
+use beam_wire::graphs::Graphs;
 use beam_wire::message::search::{Hit, Search, SearchReply, TextQuery, TextStatistics};
 
 type Result<T> = std::result::Result<T, StorageError>;

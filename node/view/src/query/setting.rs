@@ -2,9 +2,9 @@
 
 use super::ViewData;
 use crate::lookup::{At, Lookup, Request};
-use crate::storage::{IndexKind, StorageError};
 use beam_engine::{Clears, Data, Reads};
 use beam_segments::Order;
+use beam_store::{IndexKind, StorageError};
 use beam_wire::fact::Pattern;
 use beam_wire::settings::{IndexDefinition, QuerySettings, RESERVED};
 use beam_wire::{LogIndex, Range, Space};

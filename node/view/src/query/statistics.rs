@@ -1,8 +1,8 @@
 //! Statistics for planning. Counts come from counters and from the indexes of segments, so those of frequent objects are exact.
 //! Distinct values and pairs of predicates are sampled.
 
-use crate::storage::{Selection, Snapshot, StorageError};
 use beam_segments::{Lifetimes, Order, Segment, Table};
+use beam_store::{Selection, Snapshot, StorageError};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
 use beam_wire::{DatabaseId, LogIndex, TermId};

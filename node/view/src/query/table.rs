@@ -3,12 +3,12 @@
 use super::objects::{WantedObjects, local_ids};
 use super::route::Route;
 use super::{LEFT_OUT_MAX, ViewData};
-use crate::lookup::facts_at;
-use crate::storage::{Deletions, StorageError};
-use beam_engine::{Facts, Graphs, Id};
+use beam_engine::{Facts, Id};
 use beam_segments::{Block, Blocks, Lifetimes, NEVER, Order, Segment, Table};
+use beam_store::{Deletions, StorageError, facts_at};
 use beam_wire::TermId;
 use beam_wire::env::Size;
+use beam_wire::graphs::Graphs;
 use beam_wire::settings::RESERVED;
 use std::ops::Range;
 use std::sync::Arc;

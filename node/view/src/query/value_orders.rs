@@ -2,9 +2,9 @@
 
 use super::objects::local_ids;
 use super::{Result, ViewData};
-use crate::storage::StorageError;
 use beam_engine::{Id, IdRange, IdRanges, KeyTerms, Read, ValueOrder, digest};
 use beam_segments::{Order, Segment, Table};
+use beam_store::StorageError;
 use beam_wire::{Space, TermId};
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;

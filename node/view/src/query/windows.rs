@@ -3,9 +3,9 @@
 //! The index only proposes. It knows no versions and no graphs, so the caller reads the facts of each object, and tests its geometry.
 
 use super::ViewData;
-use crate::storage::{BoxParts, Group, Layer, StorageError, Summary};
 use beam_engine::{Proposed, WindowObjects};
 use beam_geo::{Bounds, BoxTree};
+use beam_store::{BoxParts, Group, Layer, StorageError, Summary};
 use beam_wire::message::spatial::Window;
 use beam_wire::{Range, Space, TermId};
 

@@ -3,7 +3,7 @@
 use super::service::ViewService;
 use crate::lookup::check_version;
 use crate::refusal::Refusal;
-use crate::storage::{CutOrder, DatabaseCut, HeldRanges, LAYOUT, Snapshot, StoredFile};
+use beam_store::{CutOrder, DatabaseCut, HeldRanges, LAYOUT, Snapshot, StoredFile};
 use beam_wire::CallError;
 use beam_wire::message::view::{CutChunk, ViewCut};
 use beam_wire::quic::Handle;

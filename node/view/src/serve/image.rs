@@ -3,7 +3,7 @@
 use super::service::ViewService;
 use crate::bootstrap::image::chunks_of;
 use crate::refusal::Refusal;
-use crate::storage::{LAYOUT, StoredFile};
+use beam_store::{LAYOUT, StoredFile};
 use beam_wire::CallError;
 use beam_wire::message::view::{FileBlock, ViewBlock, ViewImage};
 use beam_wire::quic::Handle;

@@ -2,7 +2,7 @@
 
 use super::service::ViewService;
 use crate::refusal::Refusal;
-use crate::storage::IndexKind;
+use beam_store::IndexKind;
 use beam_wire::message::indexes::{BuildProgress, ViewAllIndexes};
 use beam_wire::message::search::ViewIndexes;
 use beam_wire::quic::Handle;

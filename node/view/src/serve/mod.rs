@@ -24,7 +24,7 @@ use super::lifecycle::instance::Instance;
 use super::maintenance::erase::erase_all;
 use super::refusal::Refusal;
 use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
-use super::storage::{CheckpointPieces, HeldRanges};
+use beam_store::{CheckpointPieces, HeldRanges};
 use beam_wire::database::Erasure;
 use beam_wire::env::Env;
 use beam_wire::message::database::{DatabaseKey, ViewDatabases};

@@ -3,9 +3,9 @@
 use super::service::ViewService;
 use crate::bootstrap::slice::Wanted;
 use crate::refusal::Refusal;
-use crate::storage::{CheckpointPieces, StorageError};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
+use beam_store::{CheckpointPieces, StorageError};
 use beam_wire::database::DATABASES_FORMAT;
 use beam_wire::message::Call;
 use beam_wire::message::view::{CheckpointChunk, INTERVALS_MAX, ViewCopy};

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::ViewError;
-use crate::storage::Disks;
 use beam_disk::Disk;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_store::Disks;
 use beam_wire::env::sim::SimWorld;
 use std::sync::Arc;
 
@@ -14,9 +14,12 @@ const HISTORY: u64 = 25;
 /// The last entries of the runs. Long runs become files at once, short ones when they are saved.
 const RUNS: [u64; 8] = [20, 21, 22, 40, 41, 42, 43, LENGTH];
 
-impl Disks for SimDisk {
+#[derive(Debug)]
+struct OneDisk(SimDisk);
+
+impl Disks for OneDisk {
     fn open(&self, _: &Path) -> std::io::Result<Arc<dyn Disk>> {
-        Ok(Arc::new(self.boot()))
+        Ok(Arc::new(self.0.boot()))
     }
 }
 
@@ -36,7 +39,7 @@ impl Story {
     }
 
     fn open(&self) -> Result<(Store, Applier), ViewError> {
-        let options = StoreOptions { disks: Arc::new(self.disk.clone()), ..StoreOptions::tiny() };
+        let options = StoreOptions { disks: Arc::new(OneDisk(self.disk.clone())), ..StoreOptions::tiny() };
         let store = Store::open(self.directory.path(), &model::cluster(), &all(Range::ALL), &options)?;
         Ok((store.clone(), Applier::open(store, apply_options(30, HISTORY))?))
     }
@@ -146,7 +149,7 @@ async fn a_flipped_bit_is_never_merged_into_a_segment() {
         let mut story = Story::new(seed);
         let (store, mut applier) = story.open().unwrap();
         RUNS.iter().for_each(|until| drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap()));
-        for job in (0..seed % 4).map_while(|_| store.next_job(crate::storage::Activity::Resting).unwrap()) {
+        for job in (0..seed % 4).map_while(|_| store.next_job(beam_store::Activity::Resting).unwrap()) {
             job.write(&|| false).unwrap().switch().unwrap();
         }
         store.persist().unwrap();

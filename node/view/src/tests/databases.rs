@@ -2,14 +2,15 @@
 
 use super::model::{self, Attempt};
 use super::{all, open, run, scan, settle, versions, while_merging};
+use crate::StoreTarget;
 use crate::apply::Applier;
 use crate::lookup::{At, Request, read_term};
-use crate::storage::{CutOrder, HeldRanges, Store};
 use crate::verdicts::checkpoint;
 use crate::verdicts::detach::detach_from_log;
 use crate::verdicts::outcomes::Outcome;
 use beam_remote::copy::target::Target;
 use beam_segments::{Lifetimes, Order};
+use beam_store::{CutOrder, HeldRanges, Store};
 use beam_wire::command::{AccessPath, Builder, Bulk, Command, Fence, PartBuilder, Rejection, Stamp, Verdict, Writer};
 use beam_wire::database::{Catalog, DROPS_KEPT, Envelope, Erasure};
 use beam_wire::fact::{GraphPattern, Pattern};
@@ -260,7 +261,7 @@ fn each_database_equals_its_model_through_restarts_merges_and_cuts() {
         cut.begin_rollback();
         cut.add_cut_of(&whole.snapshot(), &CutOrder { at: log.last(), wanted: held(), receiver: held() }).unwrap();
         crate::restore::copy_checkpoint(&whole, &cut, log.last()).unwrap();
-        Target::finish_copy(&cut, model::version(log.last().0), LogIndex(0)).unwrap();
+        StoreTarget(cut.clone()).finish_copy(model::version(log.last().0), LogIndex(0)).unwrap();
         drop(cut);
         let (cut, mut applier) = open(of_cut.path(), &all(third), 7);
         log.check(&cut, &mut applier, third);

@@ -1,7 +1,7 @@
 //! What listing and clearing graphs costs.
 
 use super::*;
-use crate::storage::{Clear, ClearedGraphs};
+use beam_store::{Clear, ClearedGraphs};
 
 type Sizes = BTreeMap<TermId, u64>;
 

@@ -1,9 +1,9 @@
 //! What becomes a file, how large the past is, and when files leave the disk.
 
 use super::*;
-use crate::storage::{Clear, ClearedGraphs, Progress};
 use beam_segments::Table;
 use beam_segments::keys::Key;
+use beam_store::{Clear, ClearedGraphs, Progress};
 use beam_wire::message::view::KeyInterval;
 
 /// Two in four are in a named graph.

@@ -1,7 +1,7 @@
 //! A clear of all graphs deletes the settings and the shapes under command format 3, and spares them under format 4.
 
 use super::*;
-use crate::storage::ClearedGraphs;
+use beam_store::ClearedGraphs;
 use beam_wire::command::{Rejection, SPARING_FORMAT, Stamp, Verdict, Writer};
 use beam_wire::settings::{RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_wire::{Term, codec};

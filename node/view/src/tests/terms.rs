@@ -1,7 +1,7 @@
 //! When terms leave a view.
 
 use super::*;
-use crate::storage::Progress;
+use beam_store::Progress;
 use beam_wire::command::{Bulk, Command, PartBuilder};
 use beam_wire::{Term, codec};
 

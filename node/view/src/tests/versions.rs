@@ -1,7 +1,7 @@
 //! Old versions: of facts that change again and again, and the removal of those that can no longer be read.
 
 use super::*;
-use crate::storage::Step;
+use beam_store::Step;
 
 /// A log in which each entry inserts or deletes the same fact.
 fn toggling(times: u64) -> Model {
@@ -77,7 +77,7 @@ fn only_versions_deleted_after_the_oldest_index_are_kept() {
     }
     for oldest in [last - FACTS, last - FACTS + 1, last - 21, last - 20, last - 1, last] {
         let mut batch = store.batch();
-        batch.put_progress(&crate::storage::Progress { oldest: LogIndex(oldest), ..store.progress() });
+        batch.put_progress(&beam_store::Progress { oldest: LogIndex(oldest), ..store.progress() });
         batch.commit().unwrap();
         store.merge_all(true).unwrap();
         for order in Order::ALL {

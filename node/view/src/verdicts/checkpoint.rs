@@ -30,7 +30,7 @@ use super::outcomes::{Outcome, Outcomes};
 use super::parts::{Owner, StagedPart, StagedParts, StoredParts};
 use super::timeline;
 use super::write_history::{Marks, WriteHistory, hash_chunk, hash_clear};
-use crate::storage::{Batch, Rules, SLOTS, Snapshot, StorageError, Store, slots_key};
+use beam_store::{Batch, Rules, SLOTS, Snapshot, StorageError, Store, slots_key};
 use beam_wire::command::SLOTS_LOG2;
 use beam_wire::{DatabaseId, LogIndex, SetHash, TransactionId, Version, codec};
 use bytes::Bytes;

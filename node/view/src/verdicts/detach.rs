@@ -4,7 +4,7 @@
 //! without the log has neither. All views that are restored from it get the same replacement, so their verdicts agree.
 
 use super::checkpoint;
-use crate::storage::{StorageError, Store};
+use beam_store::{StorageError, Store};
 use beam_wire::LogIndex;
 
 /// Replaces a checkpoint that is older than an index by a [blank one](checkpoint::write_blank). Of one at that index, it drops the

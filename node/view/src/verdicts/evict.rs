@@ -6,7 +6,7 @@
 
 use super::checkpoint::{PART, index_of_part, part_key, version, write_part};
 use super::parts::StagedPart;
-use crate::storage::{Snapshot, StorageError, Store};
+use beam_store::{Snapshot, StorageError, Store};
 use beam_wire::LogIndex;
 use bytes::Bytes;
 

@@ -12,7 +12,7 @@ use super::databases::{Databases, Record};
 use super::judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
 use super::parts::{Completeness, Owner, StagedPart, StagedParts, StoredParts};
 use super::write_history::{Hashes, Marks, SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
-use crate::storage::{ClearedGraphs, Rules};
+use beam_store::{ClearedGraphs, Rules};
 use beam_wire::command::{
     AccessPath, Bulk, Command, CommandError, FORMAT, Fence, GRAPH_READS_FORMAT, Genesis, LIMITS_FORMAT, RELEASE_FORMAT,
     Rejection, Release, SPARING_FORMAT, Stamp, Transact, Verdict,

@@ -2,7 +2,7 @@
 
 use super::parts::Owner;
 use super::write_history::Hashes;
-use crate::storage::{ClearedGraphs, StorageError};
+use beam_store::{ClearedGraphs, StorageError};
 use beam_wire::command::{AccessPath, BULK_FORMAT, FactRef, LIMITS_FORMAT, NewEpoch, Part, Verdict};
 use beam_wire::{DatabaseId, Fact, LogIndex, Point, Term, TermId};
 use std::collections::BTreeSet;

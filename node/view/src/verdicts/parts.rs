@@ -3,7 +3,7 @@
 //! Their bodies are stored with the verdict checkpoint, so that they are copied and backed up with it. Here are only their indexes.
 //! A body for which the disk has no room is [evicted](super::evict).
 
-use crate::storage::StorageError;
+use beam_store::StorageError;
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, LIMITS_FORMAT, LONG_FACTS_FORMAT, Part, pieces_max};
 use beam_wire::database::Envelope;
 use beam_wire::message::log::BODY_BYTES_MAX;

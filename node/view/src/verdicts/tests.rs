@@ -1,10 +1,10 @@
 //! Verdicts on single entries. Whole logs are compared with a model in `crate::tests`.
 
 use super::*;
-use crate::storage::StorageError;
 use crate::tests::model;
 use crate::tests::model::{Attempt, fact, term};
 use beam_remote::testing::stories;
+use beam_store::StorageError;
 use beam_wire::command::{AccessPath, Command, FORMAT, Genesis, Rejection, Verdict};
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, Fact, LogIndex, TermId, TransactionId};

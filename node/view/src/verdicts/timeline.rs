@@ -8,7 +8,7 @@
 //! time/ number(8, BE)     postcard: the marks of 1,024 seconds
 //! ```
 
-use crate::storage::{Batch, Snapshot, StorageError};
+use beam_store::{Batch, Snapshot, StorageError};
 use beam_wire::message::view::{Mark, MarkKey, Marks};
 use beam_wire::{LogIndex, Timestamp, codec};
 use std::collections::VecDeque;

@@ -7,7 +7,7 @@ use beam_client::{Builder, ClientError, Position};
 use beam_control::verify::verify;
 use beam_disk::sim::SimDisk;
 use beam_log::recovery::plan::{NoRecovery, Source, Warning};
-use beam_view::storage::Store;
+use beam_store::Store;
 use beam_wire::command::{Command, FORMAT};
 use beam_wire::message::log::{Place, Standing};
 use beam_wire::message::view::ViewState;

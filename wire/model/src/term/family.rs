@@ -95,6 +95,13 @@ impl Family {
     }
 }
 
+/// No literal has a lower id, and all other terms have one.
+pub const LOWEST_LITERAL: TermId = {
+    let mut bytes = [0; 17];
+    bytes[0] = OTHER;
+    TermId(bytes)
+};
+
 impl TermId {
     /// The kind of its term.
     #[inline]

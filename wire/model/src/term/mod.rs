@@ -11,7 +11,7 @@ mod inline;
 mod serial;
 mod value;
 
-pub use family::Family;
+pub use family::{Family, LOWEST_LITERAL};
 pub use id::TermId;
 pub use value::{InlineValue, Timestamp};
 

@@ -5,8 +5,6 @@
 
 use crate::context::Cx;
 use crate::data::FactPage;
-use crate::dataset::Graphs;
-use crate::rights::only;
 use crate::shacl::model::Direction;
 use crate::shacl::sets::{Nodes, Pairs, nodes_in, sorted, swapped, values_in};
 use crate::shacl::validator::Validator;
@@ -14,6 +12,7 @@ use crate::update::overlay::Planned;
 use crate::{BATCH_MAX, Result, Source};
 use beam_sparql::algebra::Path;
 use beam_wire::fact::Pattern;
+use beam_wire::graphs::{Graphs, only};
 use beam_wire::{Fact, TermId};
 use futures::future::BoxFuture;
 use oxrdf::NamedNode;

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::bootstrap::rollback::copy_checkpoint;
-use crate::storage::{CutOrder, HeldRanges, PruneStep};
 use crate::tests::scan;
+use beam_store::{CutOrder, HeldRanges, PruneStep};
 use beam_wire::{Partitioning, Version};
 
 const LENGTH: u64 = 120;
@@ -87,7 +87,7 @@ impl Stored {
         }
 
         let epoch = sources[0].store.progress().rules.unwrap().epoch;
-        Target::finish_copy(&store, Version { epoch, index: at }, LogIndex(0)).unwrap();
+        StoreTarget(store.clone()).finish_copy(Version { epoch, index: at }, LogIndex(0)).unwrap();
         let applier = Applier::open(store.clone(), apply_options(7, u64::MAX)).unwrap();
         Stored { serves, applier, store, _directory: directory }
     }

@@ -3,8 +3,8 @@
 use super::*;
 use crate::apply::ApplyError;
 use crate::bootstrap::rollback::roll_back;
-use crate::storage::PruneStep;
 use crate::tests::scan;
+use beam_store::PruneStep;
 use beam_wire::{Term, codec};
 
 /// After each of two recoveries, it must agree with a replica that has never applied the lost entries.

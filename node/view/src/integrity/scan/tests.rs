@@ -2,10 +2,10 @@
 
 use super::*;
 use crate::apply::Applier;
-use crate::storage::{Batch, Progress};
 use crate::tests::model;
 use crate::tests::model::{Attempt, Model};
 use crate::tests::{all, open_with, run, scan, versions};
+use beam_store::{Batch, Progress};
 use beam_wire::{Fact, Point, Range, TransactionId};
 
 const LENGTH: u64 = 150;

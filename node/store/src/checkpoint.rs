@@ -1,4 +1,4 @@
-//! The pieces of the verdict checkpoint: byte strings by key. [`crate::verdicts::checkpoint`] gives them their meaning.
+//! The pieces of the verdict checkpoint: byte strings by key. The view's module `verdicts` gives them their meaning.
 //!
 //! New pieces are in memory until they are written to a file together. A file is rewritten when a quarter of it was replaced or
 //! removed, or when it is small.

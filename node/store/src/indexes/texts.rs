@@ -2,9 +2,8 @@
 
 use super::IndexFile;
 use super::objects::{Objects, Report, term_elsewhere};
-use crate::storage::{Layer, Result, Snapshot, StorageError};
-use beam_engine::literal_text;
-use beam_text::{IndexBuilder, InvertedIndex};
+use crate::{Layer, Result, Snapshot, StorageError};
+use beam_text::{IndexBuilder, InvertedIndex, literal_text};
 use beam_wire::codec;
 use beam_wire::env::Size;
 use beam_wire::settings::{Analyzer, IndexDefinition, TextIndex};
@@ -76,7 +75,7 @@ impl TextPart<'_> {
             None => term_elsewhere(self.snapshot, &segment.term_id(key)?)?,
         };
         let (text, tag) = term.as_deref().and_then(literal_text).unwrap_or_default();
-        Ok(read(&text, &tag))
+        Ok(read(text, tag))
     }
 
     pub(super) fn cache_key(&self, more: &impl Serialize) -> u128 {
@@ -106,7 +105,7 @@ pub(super) fn next_part(
         let term = objects.literal(local)?;
         let (text, tag) = term.as_deref().and_then(literal_text).unwrap_or_default();
         bytes += TEXT_BYTES + text.len();
-        builder.add(local, &text, &tag);
+        builder.add(local, text, tag);
     }
     Ok(builder)
 }

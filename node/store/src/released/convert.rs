@@ -1,14 +1,14 @@
 //! Writes the data of an earlier layout as layers, in bounded memory.
 
 use super::ReleasedLayer;
-use crate::storage::Result;
-use crate::storage::error::StorageError;
-use crate::storage::files::Cancelled;
-use crate::storage::sorted::Sorted;
-use crate::storage::state::State;
-use crate::storage::store::Store;
-use crate::storage::tombstones::Deletion;
-use crate::storage::versions::Selection;
+use crate::Result;
+use crate::error::StorageError;
+use crate::files::Cancelled;
+use crate::sorted::Sorted;
+use crate::state::State;
+use crate::store::Store;
+use crate::tombstones::Deletion;
+use crate::versions::Selection;
 use beam_remote::copy::received::check_term;
 use beam_segments::keys::orders;
 use beam_segments::{Builder, Lifetimes, NEVER, Order};
@@ -19,7 +19,7 @@ use std::io;
 const LAYER_BYTES_MAX: usize = 64 << 20;
 
 /// Layers with all that the old data had when the conversion began.
-pub(in crate::storage) struct Converted {
+pub(crate) struct Converted {
     /// It has only these layers.
     result: State,
     source: ReleasedLayer,

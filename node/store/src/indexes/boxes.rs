@@ -3,9 +3,9 @@
 use super::objects::Objects;
 use super::packing::{Packer, Summary};
 use super::{IndexFile, TABLES};
-use crate::lookup::facts_at;
-use crate::storage::files::Held;
-use crate::storage::{Layer, Result, Snapshot, StorageError};
+use crate::files::Held;
+use crate::versions::facts_at;
+use crate::{Layer, Result, Snapshot, StorageError};
 use beam_geo::BoxTree;
 use beam_segments::Order;
 use beam_wire::env::Control;

@@ -8,8 +8,10 @@ use super::state::State;
 use super::store::Store;
 use super::versions::FactVersion;
 use super::whole::Origin;
+use beam_segments::keys::orders;
 use beam_segments::{Builder, Lifetimes, NEVER, Order, Segment, Table};
 use beam_wire::database::Catalog;
+use beam_wire::probe::{Branch, reached};
 use beam_wire::{LogIndex, Space, Term, TermId, codec};
 use bytes::Bytes;
 use serde::Serialize;
@@ -17,6 +19,15 @@ use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
 impl Store {
+    /// Adds copied versions of facts to the orders of a space, and their terms.
+    pub fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<()> {
+        reached(Branch::ViewCopiedRows);
+        let referrals = facts.iter().filter(|(fact, ..)| fact.is_referral());
+        self.inherit_frequent(&Vec::from_iter(referrals.map(|(fact, ..)| [fact.object, fact.predicate])))?;
+        let versions = facts.iter().filter(|(fact, ..)| !fact.is_referral());
+        self.ingest(versions.map(|version| (orders(space), version)), &terms)
+    }
+
     /// The state of a copy in progress, as it was saved; none if no copy is in progress.
     pub fn unfinished_copy<T: DeserializeOwned>(&self) -> Result<Option<T>> {
         let (Origin::UnfinishedCopy(saved) | Origin::UnfinishedCuts(saved)) = self.origin() else { return Ok(None) };

@@ -4,7 +4,7 @@
 //!
 //! Api nodes refuse inserts long before that ([`room_for_inserts`]), so that views can still apply the deletes and drops which free space.
 
-use crate::storage::Disks;
+use crate::Disks;
 use beam_disk::DiskSpace;
 use beam_wire::message::space::Room;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! fjall while it is open, and its errors.
 
-use crate::storage::Result;
-use crate::storage::error::StorageError;
+use crate::Result;
+use crate::error::StorageError;
 use fjall::{AbstractTree, CompressionType, Database, Error, Keyspace, KeyspaceCreateOptions, LsmError};
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -145,7 +145,7 @@ pub(super) fn remove_if_present(directory: &Path) -> io::Result<()> {
 }
 
 /// Writes a small file in a real directory, atomically and durably.
-pub(crate) fn write_durably(directory: &Path, name: &str, text: &str) -> io::Result<()> {
+pub fn write_durably(directory: &Path, name: &str, text: &str) -> io::Result<()> {
     let temporary = directory.join(format!("{name}.new"));
     let mut file = File::create(&temporary)?;
     file.write_all(text.as_bytes())?;

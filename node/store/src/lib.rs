@@ -38,19 +38,20 @@
 //! # Damage
 //!
 //! All files go through [`beam_disk`], which tests simulate, and each page has a checksum. No such checksum shows that rows are
-//! missing or are not those that were applied. A scan of all data finds these: once a day, and on `beam verify`
-//! ([`integrity::Scan`](crate::integrity::Scan)). `docs/internals/formats.md` has the format, and the order of syncs.
+//! missing or are not those that were applied. A scan of all data finds these: once a day, and on `beam verify`.
+//! `docs/internals/formats.md` has the format, and the order of syncs.
 
 mod activity;
 mod aside;
 mod batch;
 mod borrow;
 mod checkpoint;
-pub(crate) mod checksums;
+pub mod checksums;
 mod copy;
 mod cut;
 mod damaged;
 mod deletions;
+mod disk_space;
 mod doomed;
 mod download;
 mod draft;
@@ -61,7 +62,7 @@ mod find;
 mod frequent;
 mod graph_counts;
 mod held;
-pub(crate) mod identity;
+mod identity;
 mod image;
 mod indexes;
 mod jobs;
@@ -90,25 +91,27 @@ pub use borrow::BorrowedStore;
 pub use checkpoint::{CheckpointPieces, SLOTS, slots_key};
 pub use cut::{CutOrder, DatabaseCut};
 pub use deletions::Deletions;
+pub use disk_space::{Reserve, room_for_inserts};
 pub use doomed::{Doomed, DoomedRows, LiveFact, WrittenTombstones};
 pub use download::Download;
 pub use draft::Draft;
 pub use error::{OpenError, StorageError};
 pub use files::StoredFile;
-pub(crate) use files::is_block;
+pub use files::is_block;
 pub use frequent::Frequent;
 pub use graph_counts::GraphCounts;
 pub use held::HeldRanges;
+pub use identity::Identity;
 pub use image::Image;
 pub use indexes::{BoxPart, BoxParts, Group, IndexKind, Readable, Summary, TextPart};
 pub use jobs::{Job, PruneStep, Pruning, Written};
 pub use layer::Layer;
-pub(crate) use open::write_durably;
+pub use open::write_durably;
 pub use open::{IMAGE_LAYOUTS, LAYOUT};
 pub use options::{Disks, StoreOptions};
 pub use progress::{Clear, ClearedGraphs, Progress, Rules, Unsettled};
 pub use snapshot::{Snapshot, TermScan};
 pub use store::Store;
-pub use versions::{Cursor, FactVersion, Selection, Step, Versions};
+pub use versions::{Cursor, FactVersion, Selection, Step, Versions, facts_at};
 
 type Result<T> = std::result::Result<T, StorageError>;

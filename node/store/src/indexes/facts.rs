@@ -4,11 +4,11 @@
 //! change nothing here. After deletes, only the pages with new tombstones are read.
 
 use super::{TABLES, TextPart};
-use crate::lookup::facts_at;
-use crate::storage::{Deletions, Result};
-use beam_engine::Graphs;
+use crate::versions::facts_at;
+use crate::{Deletions, Result};
 use beam_segments::{Block, Lifetimes, NEVER, Order, Table};
 use beam_text::{FactCounts, InvertedIndex};
+use beam_wire::graphs::Graphs;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{Fact, LogIndex, Range};
 use std::sync::Arc;

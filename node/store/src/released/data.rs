@@ -13,13 +13,13 @@
 
 use super::engine::Engine;
 use super::meta::{Manifest, damaged};
-use crate::storage::Result;
-use crate::storage::error::StorageError;
-use crate::storage::files::StoredFile;
-use crate::storage::snapshot::{TermScan, terms_of};
-use crate::storage::sorted::Sorted;
-use crate::storage::store::Store;
-use crate::storage::versions::{Row, Selection};
+use crate::Result;
+use crate::error::StorageError;
+use crate::files::StoredFile;
+use crate::snapshot::{TermScan, terms_of};
+use crate::sorted::Sorted;
+use crate::store::Store;
+use crate::versions::{Row, Selection};
 use beam_segments::first_format::{self, Value};
 use beam_segments::keys::{self, Key};
 use beam_segments::{Order, Segment};
@@ -33,7 +33,7 @@ const LAYOUT_1: [&str; 4] = ["live-spog", "live-posg", "live-opsg", "terms"];
 const TERMS: usize = 3;
 const DELETED: &[u8] = &[0x80];
 
-pub(in crate::storage) struct Released {
+pub(crate) struct Released {
     /// Newest first, each with its four tables.
     generations: Vec<[Table; 4]>,
     /// Newest first.

@@ -1,11 +1,11 @@
 //! Reads the distinct objects of a predicate in one layer, by ascending local id.
 
 use super::TABLES;
-use crate::storage::{Layer, Result, Snapshot};
-use beam_engine::IdRange;
+use crate::{Layer, Result, Snapshot};
 use beam_segments::{Blocks, Segment, TextReader};
 use beam_wire::TermId;
 use beam_wire::settings::IndexDefinition;
+use beam_wire::term::LOWEST_LITERAL;
 use bytes::Bytes;
 use std::collections::VecDeque;
 
@@ -30,7 +30,7 @@ impl<'s> Objects<'s> {
     /// A text index has only literals, and a spatial index has all objects.
     pub fn of(snapshot: &'s Snapshot, layer: &'s Layer, index: IndexDefinition) -> Result<Objects<'s>> {
         let segment = layer.segment();
-        let (Ok(first_literal) | Err(first_literal)) = segment.search(&IdRange::literals().first)?;
+        let (Ok(first_literal) | Err(first_literal)) = segment.search(&LOWEST_LITERAL)?;
         let first = if index.text().is_some() { first_literal } else { 0 };
         let mut tables = TABLES.map(|table| (segment.blocks(table, &[]), VecDeque::new()));
         tables.iter_mut().for_each(|(blocks, _)| blocks.skip_to([first, 0, 0, 0]));

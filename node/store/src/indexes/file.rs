@@ -8,9 +8,9 @@
 use super::objects::Objects;
 use super::packing::{BOXES_VERSION, Packer, Summary};
 use super::texts;
-use crate::storage::files::{Cancelled, Content, Held};
-use crate::storage::store::lock;
-use crate::storage::{Layer, Result, Snapshot};
+use crate::files::{Cancelled, Content, Held};
+use crate::store::lock;
+use crate::{Layer, Result, Snapshot};
 use beam_segments::{Memory, Packed, Pieces, ReadAt, SegmentError};
 use beam_text::ANALYSIS_VERSION;
 use beam_wire::settings::{Analyzer, IndexDefinition, TextIndex};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 type Piece = (Vec<u8>, Vec<u8>);
 
 /// An open file.
-pub(in crate::storage) struct IndexFile {
+pub(crate) struct IndexFile {
     pub label: Label,
     pub(super) pieces: Pieces,
     /// The keys of the parts of a spatial index.
@@ -32,7 +32,7 @@ pub(in crate::storage) struct IndexFile {
 
 /// What a file is the index of.
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(in crate::storage) struct Label {
+pub(crate) struct Label {
     /// The version of the method. Files of other versions are written again.
     version: u32,
     pub layer: u64,
@@ -102,11 +102,7 @@ impl Content for IndexFile {
 
 impl Snapshot {
     /// Writes the files that a layer lacks. The layer need not be one of the snapshot.
-    pub(in crate::storage) fn write_index_files(
-        &self,
-        layer: &Layer,
-        is_cancelled: Cancelled<'_>,
-    ) -> Result<Vec<Held<IndexFile>>> {
+    pub(crate) fn write_index_files(&self, layer: &Layer, is_cancelled: Cancelled<'_>) -> Result<Vec<Held<IndexFile>>> {
         let missing = self.store.missing_indexes(&self.state, layer)?;
         missing.into_iter().map(|index| self.write_index_file(layer, index, is_cancelled)).collect()
     }

@@ -11,7 +11,17 @@ pub use beam_remote::copy::target::FactVersion;
 use beam_segments::keys::{self, Key};
 use beam_segments::{Blocks, Lifetimes, NEVER, Order, Table};
 use beam_wire::message::view::KeyInterval;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Range, TermId};
+
+/// The versions of facts that are in the database at an index.
+pub fn facts_at(index: LogIndex) -> Lifetimes {
+    let mut lifetimes = Lifetimes::at(index);
+    if is_planted(Bug::PastOffByOne) {
+        lifetimes.deleted[0] -= 1;
+    }
+    lifetimes
+}
 
 /// Rows that are translated together. The processor then waits for their dictionary entries at the same time.
 const TRANSLATED: usize = 64;

@@ -10,12 +10,13 @@ use std::{fs, io};
 const COPY: &str = "view.copy";
 
 /// The two files of a directory.
-pub(crate) struct Identity {
+pub struct Identity {
     text: Option<String>,
     copy: Option<String>,
 }
 
 impl Identity {
+    /// Reads both files, either of which may be missing.
     pub fn read(directory: &Path) -> io::Result<Identity> {
         let read = |name| match fs::read(directory.join(name)) {
             Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),

@@ -24,7 +24,7 @@
 //! A window that asks for group 2 also has the geometries of all other systems.
 
 use super::objects::{Objects, Report};
-use crate::storage::{Layer, Result, Snapshot};
+use crate::{Layer, Result, Snapshot};
 use beam_geo::{Bounds, BoxTree, Geometry, Place, Unlimited};
 use beam_wire::codec;
 use beam_wire::env::Size;

@@ -219,7 +219,7 @@ pub(super) fn read_block(file: &DiskFile, hashes: &FileHashes, number: usize) ->
     Ok(is_block(hashes, number, &block).then_some(block))
 }
 
-pub(crate) fn is_block(hashes: &FileHashes, number: usize, bytes: &[u8]) -> bool {
+pub fn is_block(hashes: &FileHashes, number: usize, bytes: &[u8]) -> bool {
     hashes.blocks[number] == xxh3_64(bytes)
 }
 

@@ -15,15 +15,15 @@
 use super::ReleasedLayer;
 use super::data::Released;
 use super::engine::Engine;
-use crate::storage::Result;
-use crate::storage::checkpoint::{pack, slots_key};
-use crate::storage::checksums::{Checksum, ChecksumRanges};
-use crate::storage::error::StorageError;
-use crate::storage::files::FileRecord;
-use crate::storage::progress::Progress;
-use crate::storage::state::State;
-use crate::storage::store::{Store, lock};
-use crate::storage::whole::{Origin, Whole};
+use crate::Result;
+use crate::checkpoint::{pack, slots_key};
+use crate::checksums::{Checksum, ChecksumRanges};
+use crate::error::StorageError;
+use crate::files::FileRecord;
+use crate::progress::Progress;
+use crate::state::State;
+use crate::store::{Store, lock};
+use crate::whole::{Origin, Whole};
 use beam_segments::{first_format, keys};
 use beam_wire::message::view::Served;
 use beam_wire::{DatabaseId, LogIndex, Space, codec};
@@ -46,7 +46,7 @@ pub(super) struct Manifest {
 }
 
 /// The state of a store whose engine is in a directory. None if it has applied nothing, or has only a part of a copy.
-pub(in crate::storage) fn open(store: &Store, directory: &Path) -> Result<Option<Whole>> {
+pub(crate) fn open(store: &Store, directory: &Path) -> Result<Option<Whole>> {
     let engine = Engine::open(directory, store.options.cache_bytes / 8)?;
     let Some(meta) = engine.keyspace("meta")? else { return Ok(None) };
     let mut progress = read_progress(&meta)?;
