@@ -44,6 +44,10 @@ const BETTER_BY: u64 = 4;
 const BETWEEN_PROBES: Backoff = Backoff::new(Duration::from_secs(4), Duration::from_secs(30));
 /// A leader that steps down is silent for this many leases at most. It goes on if no other has been elected by then.
 const SILENT_LEASES: u32 = 8;
+/// Other voters may have a longer lease than the leader, during which they refuse to vote. The leader assumes this one at first, and
+/// doubles it whenever its silence was in vain.
+const OTHERS_LEASE: Duration = Duration::from_secs(1);
+const OTHERS_LEASE_MAX: Duration = Duration::from_secs(16);
 
 /// What the search for stalls needs.
 pub(crate) struct Stalls {
@@ -65,18 +69,21 @@ struct Look {
 
 impl Stalls {
     pub async fn run(self) {
+        let mut others_lease = OTHERS_LEASE;
         loop {
             self.group.env.sleep(LOOK_EVERY).await;
             if self.group.is_leader() && !is_planted(Bug::LeaderJudgedByKeepalives) {
-                self.watch_as_leader().await;
+                self.watch_as_leader(others_lease).await;
+                others_lease =
+                    if self.group.is_leader() { OTHERS_LEASE_MAX.min(others_lease * 2) } else { OTHERS_LEASE };
                 self.leadership.fitness().stall = None;
             }
             self.wait_until_fit().await;
         }
     }
 
-    /// Returns when this node no longer leads.
-    async fn watch_as_leader(&self) {
+    /// Returns when this node no longer leads, or has stepped down in vain.
+    async fn watch_as_leader(&self, others_lease: Duration) {
         let env = &self.group.env;
         let mut looks: VecDeque<Look> = VecDeque::new();
         let mut pause = BETWEEN_PROBES;
@@ -100,7 +107,7 @@ impl Stalls {
                 // The way in which entries are stuck may hold up other calls on their connection, too.
                 let lane = if is_stalled { QUICK } else { Lane::Raft };
                 if let Some(slow_links) = self.examine(bytes_per_second, lane).await {
-                    return self.step_down(slow_links).await;
+                    return self.step_down(slow_links, others_lease).await;
                 }
                 examined = Some((env.now() + pause.jittered(|n| env.random_below(n)), bytes_per_second));
             } else if !is_stalled && examined.is_some_and(|(until, _)| env.now() >= until + STALLED_AFTER * 2) {
@@ -156,7 +163,7 @@ impl Stalls {
     }
 
     /// Sends nothing until another node leads. A transfer would wait for entries that do not arrive.
-    async fn step_down(&self, slow_links: SlowLinks) {
+    async fn step_down(&self, slow_links: SlowLinks, others_lease: Duration) {
         let Stalls { group, network, leadership, .. } = self;
         reached(Branch::LeaderResigned);
         tracing::warn!("this leader steps down: its links to {} are too slow for entries", names(&slow_links.to));
@@ -165,7 +172,7 @@ impl Stalls {
         network.set_muted(true);
         self.connections().values().for_each(|peer| peer.close("the leader steps down"));
 
-        let until = group.env.now() + group.timers().election_max * SILENT_LEASES;
+        let until = group.env.now() + group.timers().election_max.max(others_lease) * SILENT_LEASES;
         while group.is_leader() && group.env.now() < until {
             group.env.sleep(group.options.keepalive).await;
         }

@@ -2,9 +2,11 @@
 
 use super::{DATACENTERS, Site, batch, large_batch, mbit, others};
 use anyhow::{Result, ensure};
+use beam_disk::sim::Loss;
 use beam_testbed::{eventually, name};
 use beam_tests::{ms, seconds, with_large_stack};
 use beam_wire::env::sim::{Bottleneck, SimWorld};
+use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug)]
 enum Fault {
@@ -72,6 +74,30 @@ fn a_leader_that_commits_nothing_is_replaced_and_returns_only_when_it_is_sound()
 fn a_large_write_does_not_wait_behind_the_thin_uplink_of_an_old_leader() {
     for seed in [1, 4] {
         with_large_stack(move || SimWorld::run(seed, |world| replace(world, Fault::ThinUplink)));
+    }
+}
+
+/// While an operator changes the timers in the topology, a voter may refuse its vote for longer than the leader expects.
+#[test]
+fn a_leader_is_replaced_although_a_voter_has_a_much_longer_lease() {
+    for (lease, replaced_within) in [(seconds(5), seconds(12)), (seconds(12), seconds(35))] {
+        with_large_stack(move || {
+            SimWorld::run(14, async |world| {
+                let mut site = Site::start(world).await?;
+                site.cluster.kill_node(&name("log-ie"), Loss::Nothing).await;
+                Arc::make_mut(&mut site.cluster.topology).log.election = Some((lease * 5 / 7, lease));
+                site.cluster.start_node(&name("log-ie")).await?;
+                site.env.sleep(seconds(5)).await;
+                ensure!(site.leader().await?.0 == "log-va");
+
+                Fault::LargePacketsOut.set(&site, true);
+                let began = site.env.now();
+                site.client("or").write(batch(0, 1, 4000)).await?;
+                let waited = site.env.now() - began;
+                ensure!(waited < replaced_within, "the write took {waited:?} with a lease of {lease:?}");
+                Ok(())
+            })
+        });
     }
 }
 
