@@ -79,14 +79,17 @@ pub struct Backups {
 }
 
 impl Backups {
-    /// Combines what several log nodes know.
+    /// Combines what several log nodes know. The newest report counts, unless only older ones have any progress.
     pub fn merged(all: impl IntoIterator<Item = Backups>) -> Backups {
         let mut merged = Backups::default();
         for known in all {
             merged.committed = merged.committed.max(known.committed);
             merged.backups.extend(known.backups);
         }
-        merged.backups.sort_by(|a, b| (&a.report.url, a.age).cmp(&(&b.report.url, b.age)));
+        // A writer that starts knows no progress yet. A node that has lost its disk has only that report, and others keep the earlier one.
+        merged
+            .backups
+            .sort_by_cached_key(|status| (status.report.url.clone(), status.report.archived.is_none(), status.age));
         merged.backups.dedup_by(|older, newer| {
             let is_same = older.report.url == newer.report.url;
             let time = |status: &BackupStatus| status.drill.as_ref().map(|drill| drill.time);

@@ -6,7 +6,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::prune::{prune, prune_discarding};
 use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_disk::sim::{Loss, SimDisk};
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_testbed::name;
 use beam_tests::backups::bucket;
 use beam_tests::{ms, seconds, with_large_stack};
@@ -226,6 +226,36 @@ fn a_truncation_while_a_new_writer_waits_for_the_last_one_does_not_refuse_the_ow
         site.archived().await?;
         site.drill_in(&site.store).await.map(drop)
     });
+}
+
+#[test]
+fn a_log_node_with_a_new_disk_does_not_hide_what_the_others_know_of_the_backup() {
+    story(
+        |_| {},
+        |mut site| async move {
+            let writer = site.follow();
+            site.write_archived(2).await?;
+            site.write_archived(2).await?;
+            drop(writer);
+            site.env.sleep(seconds(10)).await;
+            let newest = site.write(45).await?;
+            site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
+
+            // After their restarts, only the files of two nodes show that the backup is of this cluster.
+            for node in ["log-va", "log-or", "log-ie"].map(name) {
+                site.cluster.kill_node(&node, Loss::Nothing).await;
+                if node == name("log-ie") {
+                    site.cluster.set_disk(&node, SimDisk::new(&site.env, SimDiskOptions::default()));
+                }
+                site.cluster.start_node(&node).await?;
+                site.env.sleep(seconds(10)).await;
+            }
+
+            let _writer = site.follow();
+            site.write_archived(1).await?;
+            site.drill_in(&site.store).await.map(drop)
+        },
+    );
 }
 
 #[test]
