@@ -14,7 +14,11 @@ impl Compiler<'_> {
 
     /// The source of a pattern's facts. None if these are just the facts of the data.
     pub(super) fn with_vocabulary(&mut self, stated: &Triple) -> Result<Option<Box<dyn RowProvider>>> {
-        let Some(reader) = self.cx.vocabulary.as_ref().filter(|_| self.sees_vocabulary()) else { return Ok(None) };
+        if !self.sees_vocabulary() {
+            return Ok(None);
+        }
+        let Some(reader) = self.cx.vocabulary.as_ref() else { return Ok(None) };
+
         let [subject, predicate, object] = stated.slots.map(|slot| slot.term_id(&self.cx.ids));
         let estimate = reader.vocabulary.estimate([subject?, predicate?, object?]);
         if estimate.facts == 0 && self.sight == Sight::Both {

@@ -102,7 +102,7 @@ impl Axioms<'_> {
     }
 }
 
-/// Those links that are connected with some terms.
+/// The links that lead to any of the terms, directly or through other links.
 fn connected(links: &BTreeSet<Link>, terms: Terms) -> BTreeSet<Link> {
     let mut by_end: BTreeMap<TermId, Vec<Link>> = BTreeMap::new();
     for link in links {

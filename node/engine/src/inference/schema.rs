@@ -66,7 +66,7 @@ pub enum PropertyRule {
         class: TermId,
         value: TermId,
     },
-    /// It links each member of this class to itself.
+    /// The property links each member of this class to itself.
     SelfOf(TermId),
     /// It is `rdf:type`.
     Types,

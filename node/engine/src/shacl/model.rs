@@ -103,7 +103,7 @@ pub struct Constraint {
     /// What it expects, for people.
     pub expects: String,
     pub severity: Term,
-    /// Those of its annotations, which replace the messages of its shape.
+    /// The messages in the constraint's annotations, which replace those of its shape.
     pub messages: Vec<Term>,
     pub test: Test,
 }
@@ -160,9 +160,9 @@ pub type Arguments = Vec<(Variable, oxrdf::Term)>;
 /// The facts on which the rows of a query for one focus node depend.
 #[derive(Debug, Default)]
 pub struct Reach {
-    /// Those along these paths from the node.
+    /// The query reads the facts along these paths from the focus node.
     pub paths: Vec<Path>,
-    /// Those along these paths, whatever the focus node is.
+    /// The query reads the facts along these paths, whatever the focus node is.
     pub unconnected: Vec<Unconnected>,
 }
 

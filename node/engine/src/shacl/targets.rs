@@ -74,7 +74,7 @@ impl Validator<'_, '_> {
         Ok(without(&selected, &own))
     }
 
-    /// Those nodes that a fact of the vocabulary has.
+    /// The given nodes that occur in a fact of the vocabulary.
     pub fn in_vocabulary_among(&self, nodes: &[Id]) -> Result<Nodes> {
         let terms = nodes.iter().zip(self.cx.ids.term_ids(nodes)?);
         Ok(terms.filter(|(_, term)| self.shapes.vocabulary.mentions(term)).map(|(node, _)| *node).collect())

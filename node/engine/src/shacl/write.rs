@@ -27,7 +27,7 @@ const SHAPE_FACTS_MAX: usize = 250_000;
 /// The changes of one transaction.
 pub struct Write {
     data: Planned,
-    /// Those of the reserved shapes graph, and of the settings that govern validation.
+    /// The changes to the reserved shapes graph, and to the settings that govern validation.
     shapes: Planned,
     bytes: usize,
     held: Held,

@@ -21,7 +21,7 @@ const OWNERS_MAX: usize = 32;
 pub struct ShapesSummary {
     /// The shapes with targets, and all that they refer to.
     pub in_force: usize,
-    /// Those with targets.
+    /// The number of shapes that have targets.
     pub with_targets: usize,
     /// A sentence for each term that has no effect.
     pub warnings: Vec<String>,
