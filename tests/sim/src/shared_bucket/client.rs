@@ -4,8 +4,9 @@ use super::cluster::Cluster;
 use super::ledger::{ClientId, Writes};
 use super::{LOOK_EVERY, check, spawn};
 use crate::check::{Checker, Seen};
+use crate::work::is_fence;
 use anyhow::{Context, Result, bail};
-use beam_client::{Client, ClientError};
+use beam_client::Client;
 use beam_wire::{ClientRole, Epoch, Position, Term, Version};
 use std::cell::{Cell, OnceCell, RefCell};
 use std::rc::Rc;
@@ -156,8 +157,4 @@ impl RunningClient {
             cluster.standing.set_last_archived(Some(began));
         }
     }
-}
-
-fn is_fence(error: &ClientError) -> bool {
-    error.to_string().contains("this cluster is fenced")
 }

@@ -231,6 +231,8 @@ impl<'a> Worker<'a> {
             _ if matches!(error, ClientError::Violation(_)) => what == shapes::CLAIM,
             Some(Code::OutcomeUnknown | Code::TooOld | Code::Deadline) => true,
             Some(Code::Storage) => self.site.has_had_full_disks.get(),
+            // A lost majority may return while it cannot reach the nodes of the new epoch. Its backup then stops its writes.
+            Some(Code::Unsupported) if is_fence(error) => has_had_disaster.get(),
             Some(Code::NoTransaction) => what == open::STEP,
             // Two nodes were lost while they ran a query, so it goes to no third one.
             Some(Code::Internal) => error.to_string().contains("stopped responding while they ran this request"),
@@ -259,4 +261,9 @@ impl<'a> Worker<'a> {
         let (call, version) = (self.ended(recorder.now()), Version { index, ..since });
         history.borrow_mut().claims.push(Claim { call, version, said: Said::Absent { since } });
     }
+}
+
+/// Whether a write was refused because a successor has the cluster's backup.
+pub fn is_fence(error: &ClientError) -> bool {
+    error.to_string().contains("this cluster is fenced")
 }
