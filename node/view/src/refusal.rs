@@ -49,6 +49,12 @@ pub enum Refusal {
         /// The newest entry that the view has applied.
         reached: LogIndex,
     },
+    /// No entry has arrived for seconds, although the log has the one that a read needs.
+    #[error("this view lacks entry {index}, and receives no entries: check its links to the log nodes")]
+    Starved {
+        /// The entry that the call needs.
+        index: LogIndex,
+    },
     /// The view has stopped before an entry that the call needs.
     #[error("this view cannot apply entry {entry}, and serves only the versions before it: see `beam status`")]
     CannotApply {
@@ -178,6 +184,7 @@ impl From<Refusal> for CallError {
             Failed(_) | NotRebuilt(_) => CallError::elsewhere(Code::Storage, message),
             ScanAborted => CallError::elsewhere(Code::Internal, message),
             Behind { .. } | CannotApply { .. } => CallError::elsewhere(Code::Ahead, message),
+            Starved { .. } => CallError::elsewhere(Code::Unavailable, message),
             Overloaded { .. } => CallError::later(Code::Overloaded, OVERLOADED_MS, message),
             OtherEpoch { .. } => CallError::later(Code::WrongEpoch, EPOCH_MS, message),
             TooOld { .. } => CallError::never(Code::TooOld, message),

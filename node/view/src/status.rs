@@ -22,6 +22,8 @@ pub const WATCH_PAUSE: Duration = Duration::from_millis(10);
 pub const WATCH_EVERY: Duration = Duration::from_secs(1);
 /// How long a call without a deadline waits for entries to be applied.
 const WAIT_MAX: Duration = Duration::from_secs(30);
+/// A view that receives nothing for this long, while reads wait for an entry, refuses such reads. An election takes less.
+const STARVED_AFTER: Duration = Duration::from_secs(4);
 
 /// The state of a view, shared by all of its tasks.
 pub struct SharedStatus {
@@ -36,6 +38,10 @@ struct State {
     applied: Applied,
     durable: LogIndex,
     committed: LogIndex,
+    /// The last entry that has arrived.
+    received: LogIndex,
+    /// When a read began to wait for a later entry than that.
+    unreceived_since: Option<Instant>,
     state: ViewState,
     /// Why applying has stopped.
     problem: Option<ViewProblem>,
@@ -74,6 +80,8 @@ impl SharedStatus {
             durable: applied.progress.applied,
             applied,
             committed: LogIndex(0),
+            received: LogIndex(0),
+            unreceived_since: None,
             state: ViewState::Booting,
             problem: None,
             is_checkpoint_wanted: false,
@@ -109,6 +117,7 @@ impl SharedStatus {
         self.state.update(|state| {
             (state.applied, state.durable, state.committed) = Default::default();
             (state.copied, state.failure, state.log_epoch) = (None, None, None);
+            (state.received, state.unreceived_since) = Default::default();
         });
     }
 
@@ -131,6 +140,15 @@ impl SharedStatus {
         if committed > self.state.read(|state| state.committed) {
             self.state.update(|state| state.committed = committed);
         }
+    }
+
+    /// Sets the last entry that has arrived.
+    pub fn set_received(&self, received: LogIndex) {
+        self.state.update_silently(|state| {
+            if state.received != received {
+                (state.received, state.unreceived_since) = (received, None);
+            }
+        });
     }
 
     /// Notes the epoch of the log from which the view receives the entries after `received`.
@@ -362,6 +380,35 @@ impl SharedStatus {
         self.reached(env, index, deadline, |applied| applied.progress.applied).await
     }
 
+    /// The same for a read, which other views could answer. It is refused early if no entries arrive here, so that it does not
+    /// wait behind a broken link. A view that is busy with the entries that it has is worth waiting for.
+    pub async fn readable(&self, env: &Env, index: LogIndex, deadline: Option<Instant>) -> Result<(), Refusal> {
+        let deadline = deadline.unwrap_or_else(|| env.now() + WAIT_MAX);
+        loop {
+            let starved_at = self.starved_at(index, env.now());
+            let look_again_at = starved_at.unwrap_or(env.now() + STARVED_AFTER).min(deadline);
+            let outcome = self.applied(env, index, Some(look_again_at)).await;
+
+            let now = env.now();
+            if !matches!(outcome, Err(Refusal::Behind { .. })) || now >= deadline {
+                return outcome;
+            }
+            if self.starved_at(index, now).is_some_and(|at| at <= now) {
+                return Err(Refusal::Starved { index });
+            }
+        }
+    }
+
+    /// When a read of an index is given up, unless an entry arrives. None if the view has the index, or has entries to apply.
+    fn starved_at(&self, index: LogIndex, now: Instant) -> Option<Instant> {
+        let is_idle = |state: &State| (state.received..index).contains(&state.applied.progress.applied);
+        if !self.state.read(is_idle) {
+            return None;
+        }
+        let since = self.state.update_silently(|state| *state.unreceived_since.get_or_insert(now));
+        Some(since + STARVED_AFTER)
+    }
+
     /// Waits until an index is judged, at most until the deadline.
     pub async fn judged(&self, env: &Env, index: LogIndex, deadline: Option<Instant>) -> Result<(), Refusal> {
         self.reached(env, index, deadline, |applied| applied.judged).await
@@ -434,6 +481,22 @@ mod tests {
         status.reset();
         assert!(status.failed().now_or_never().is_none());
         assert!(status.damage().is_none() && status.copied().is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_read_waits_for_a_busy_view_but_not_for_one_that_receives_nothing() {
+        let env = &beam_engine::testing::env();
+        let status = SharedStatus::new(Vec::new(), Applied::default());
+        let waited = async || {
+            let began = env.now();
+            let refusal = status.readable(env, LogIndex(5), Some(began + Duration::from_secs(15))).await.unwrap_err();
+            ((env.now() - began).as_secs(), CallError::from(refusal).code)
+        };
+        assert_eq!([waited().await, waited().await], [(4, Code::Unavailable), (0, Code::Unavailable)]);
+        status.readable(env, LogIndex(0), None).await.expect("it has that version");
+
+        status.set_received(LogIndex(2));
+        assert_eq!(waited().await, (15, Code::Ahead));
     }
 
     #[test]

@@ -170,6 +170,7 @@ pub async fn follow(
                 let target = *target.get_or_insert(entries.committed);
                 serve_when(&status, idle.as_ref().is_some_and(|applier| applier.next() > target));
                 queue.add(entries, env.now());
+                status.set_received(LogIndex(queue.end().0 - 1));
             }
             () = env.sleep_until(run_at), if waits => {}
             () = env.sleep_until(tick_at) => {

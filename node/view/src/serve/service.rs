@@ -204,11 +204,13 @@ impl ViewService {
 
     /// Waits until a version is applied, at most until the deadline. Refused if the version does not have its database.
     pub async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
-        self.wait_until_applied(at, deadline).await?;
+        self.status.check_epoch(at)?;
+        self.status.readable(&self.env, at.index, deadline).await?;
+        self.status.check_epoch(at)?;
         if self.store.exists_at(at.index) { Ok(()) } else { Err(Refusal::NoDatabase { at }) }
     }
 
-    /// The same, whether or not the version has its database.
+    /// The same, whether or not the version has its database, and also while no entries arrive.
     pub async fn wait_until_applied(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
         self.status.check_epoch(at)?;
         self.status.applied(&self.env, at.index, deadline).await?;
