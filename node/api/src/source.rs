@@ -1,6 +1,6 @@
 //! The facts and terms of one version, as queries, updates and watchers read them.
 
-use beam_engine::{Limits, Rights};
+use beam_engine::{Limits, Resources, Rights};
 use beam_fanout::exposure::Exposure;
 use beam_fanout::lookup::{Estimates, HarmlessPieces, Lookups, TermCache};
 use beam_fanout::{Fanout, Tally};
@@ -99,13 +99,12 @@ impl Sources {
         let own = &self.limits;
         let memory_bytes_max = scope.memory_bytes.unwrap_or(u64::MAX).min(own.memory_bytes_max as u64) as usize;
         let control = control.clone();
-        let pool = own.pool.charging(self.database.id, tenant);
+        let pool = own.resources.pool.charging(self.database.id, tenant);
         Ok(Limits {
-            pool,
             deadline: Some(deadline),
             memory_bytes_max,
             rights: Rights::of(scope)?,
-            control,
+            resources: Resources { pool, control, ..own.resources.clone() },
             ..own.clone()
         })
     }

@@ -25,7 +25,7 @@ const MOVED: &[(&str, &[&str])] = &[
     ("http", &["beam_gateway"]),
     ("log", &["beam_log"]),
     ("quarantine", &["beam_quarantine"]),
-    ("query", &["beam_engine"]),
+    ("query", &["beam_engine", "beam_shacl"]),
     ("rdf", &["beam_rdf"]),
     ("recovery", &["beam_log::recovery::conduct"]),
     ("remote", &["beam_remote"]),

@@ -3,7 +3,7 @@
 use super::plural::count;
 use anyhow::Result;
 use beam_client::{Client, Position, SHAPES_GRAPH, Statement, Term};
-use beam_engine::{ShapesSummary, ShapesUsage};
+use beam_shacl::{ShapesSummary, Usage};
 use beam_wire::own::own_statement;
 use beam_wire::shacl::{SH, shown};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,7 @@ pub async fn describe(client: &Client, shapes: &[[Term; 3]], origin: Origin, pos
         }
     }
 
-    let usage = if origin == Origin::Database { ShapesUsage::Stored } else { ShapesUsage::OneValidation };
+    let usage = if origin == Origin::Database { Usage::Stored } else { Usage::OneValidation };
     let scope = links.remove(&Term::Iri(SHAPES_GRAPH.into())).map(|graphs| format!(" for {}", some_of(&graphs)));
     if scope.is_some() || shapes.iter().any(|triple| triple[1] != link) {
         print(ShapesSummary::of(shapes, usage, client.env())?, &scope.unwrap_or_default(), origin);

@@ -125,9 +125,10 @@ impl Start {
             let (guard, peers, directory) = (self.guard.clone(), self.peers.clone(), self.directory.clone());
             let mut options = ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
             options.term_cache_bytes = memory::term_cache_bytes(self.view_store.cache_bytes);
-            options.limits.pool = self.pool.clone();
+            options.limits.resources.pool = self.pool.clone();
             let budget = self.view_store.budget.clone();
-            options.limits.scratch = Some(ScratchSpace { directory: self.scratch_directory.as_path().into(), budget });
+            options.limits.resources.scratch =
+                Some(ScratchSpace { directory: self.scratch_directory.as_path().into(), budget });
             let api = ApiRole::start(&self.env, options, names, guard, peers, directory, self.log.clone());
             self.roles.start(|running| running.api = Some(api));
         }

@@ -66,7 +66,7 @@ const FLOORS: [&[&str]; 10] = [
     &["certs", "node/disk", "node/rdf", "node/sparql", "node/text"],
     &["client", "node/quarantine", "node/remote", "node/web"],
     &["node/control", "node/engine", "node/store"],
-    &["node/fanout"],
+    &["node/fanout", "node/shacl"],
     &["node/log", "node/view", "node/api", "node/gateway"],
     &["node/backup"],
     &["node"],
@@ -101,6 +101,43 @@ fn crates_depend_only_on_lower_floors() {
         let is_crate = entry.path().join("Cargo.toml").exists();
         assert!(!is_crate || placed.contains(&directory.as_str()), "{directory} needs a floor");
     }
+}
+
+/// The directories of the engine, from the bottom.
+const ENGINE_FLOORS: [&str; 11] =
+    ["limits", "algebra", "rows", "schema", "data", "context", "plan", "operators", "compile", "run", "update"];
+
+#[test]
+fn the_engine_uses_only_lower_floors() {
+    for (floor, directory) in ENGINE_FLOORS.iter().enumerate() {
+        let allowed = [&ENGINE_FLOORS[..=floor], &["Result", "QueryError"]].concat();
+        for (name, text) in sources(&format!("node/engine/src/{directory}")) {
+            for used in roots_of_paths(&text) {
+                assert!(allowed.contains(&used), "{name} uses crate::{used}, which is not on its floor or below it");
+            }
+        }
+    }
+
+    let others = ["lib.rs", "parts.rs", "testing", "tests"];
+    for entry in fs::read_dir(root().join("node/engine/src")).unwrap().map(Result::unwrap) {
+        let name = entry.file_name().into_string().unwrap();
+        assert!(ENGINE_FLOORS.contains(&name.as_str()) || others.contains(&name.as_str()), "{name} needs a floor");
+    }
+}
+
+/// What follows `crate::` in the code of a file, before its tests.
+fn roots_of_paths(text: &str) -> Vec<&str> {
+    let lines = text.lines().take_while(|line| *line != "mod tests {");
+    let code = lines.filter(|line| !line.trim_start().starts_with("//"));
+    let mut roots = Vec::new();
+    for rest in code.flat_map(|line| line.split("crate::").skip(1)) {
+        let paths = match rest.strip_prefix('{') {
+            Some(list) => list.split(", ").collect(),
+            None => vec![rest],
+        };
+        roots.extend(paths.iter().filter_map(|path| path.split(|c: char| !c.is_alphanumeric() && c != '_').next()));
+    }
+    roots
 }
 
 #[test]
@@ -255,7 +292,7 @@ fn every_mutant_has_code_and_a_test_that_finds_it() {
 #[test]
 fn only_rdf_and_the_engine_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];
-    let excused = ["node/rdf", "node/engine", "node/functions", "node/sparql"];
+    let excused = ["node/rdf", "node/engine", "node/functions", "node/shacl", "node/sparql"];
     assert_none("only rdf and the engine use the oxigraph crates", violations(&product(), &words, &excused));
 }
 

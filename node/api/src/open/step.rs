@@ -151,7 +151,8 @@ impl Transaction {
         let preparing = progress.draft.clone().step(Step::PrepareToRead, &source, limits.clone(), &writes.env);
         let changes = preparing.await.map_err(refusal)?.unwritten().expect("the draft is ready");
         drop(_admitted);
-        let checked = writes.check_conforms(&changes.as_write(&limits)?, at, deadline).await;
+        let checked =
+            writes.check_conforms(&beam_shacl::Write::of_planned(changes.planned(), &limits)?, at, deadline).await;
         checked.map_err(|error| writer.restrict(error))
     }
 
@@ -207,7 +208,7 @@ impl Transaction {
             let Planner { source, mut limits, _admitted } = self.planner(at, writer, origin).await?;
             exposure.set_evaluating(true);
             let unusable = request.options.notices.then(UnusableValues::default);
-            (limits.web, limits.unusable) = (web, unusable.clone());
+            (limits.resources.web, limits.resources.unusable) = (web, unusable.clone());
             let source = Lookups { exposure: Some(exposure), ..source };
             let limits = choices.apply(settings, limits);
             let rights = &limits.rights.clone();
@@ -300,7 +301,7 @@ impl Transaction {
     fn memory(&self, writer: &Writer, origin: &Origin) -> Result<Arc<Memory>, CallError> {
         let UpdateOptions { scope, tenant, .. } = &*writer.options;
         let limits = self.database.sources.limits_under(scope, tenant.as_ref(), origin.control(), origin.deadline)?;
-        Ok(Memory::new(limits.memory_bytes_max, limits.pool))
+        Ok(Memory::new(limits.memory_bytes_max, limits.resources.pool))
     }
 }
 

@@ -13,12 +13,12 @@ use crate::source::Sources;
 use crate::version::Versions;
 use crate::write::FormatInForce;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Event, Options, Remote, Source};
-use beam_engine::{QueryError, Reads, Rights, Task, UnusableValues};
+use beam_engine::{Event, Options, QueryError, Reads, Remote, Rights, Source, UnusableValues};
 use beam_fanout::Tally;
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_quarantine::{Work, in_database, request_text};
+use beam_shacl::Task;
 use beam_wire::env::Env;
 use beam_wire::message::api::QueryReply;
 use beam_wire::message::contain::QueryText;
@@ -181,13 +181,13 @@ impl Queries {
             let Asked { body, position, mut options, wanted, open } = asked;
             let reads = options.in_transaction || open.is_some();
             let mut limits = self.sources.limits_of(&options.scope, options.tenant.as_ref(), exposure, deadline)?;
-            limits.unusable = (options.notices && !is_whole).then(UnusableValues::default);
+            limits.resources.unusable = (options.notices && !is_whole).then(UnusableValues::default);
             let parsed = if is_whole { None } else { Some(Task::prepare(&body, &options, &limits, &self.env).await?) };
 
             // The version comes first: calls that wait for the log hold no slot.
             exposure.set_evaluating(false);
             if parsed.as_ref().is_some_and(Task::calls_out) {
-                limits.web = Some(
+                limits.resources.web = Some(
                     Box::pin(self.sources.outside.enter(options.federates, options.tenant.as_ref(), deadline)).await?,
                 );
             }
@@ -239,7 +239,7 @@ impl Queries {
             // A query such as `ASK {}` has asked no view.
             self.sources.confirm(at, deadline).await?;
             while let Some(mut event) = next {
-                match (&mut event, &limits.unusable) {
+                match (&mut event, &limits.resources.unusable) {
                     (Event::Head(_), _) => admitted.evaluated(CHUNKS_HELD),
                     (Event::End(summary), Some(unusable)) => summary.notice = unusable.notice(),
                     _ => {}

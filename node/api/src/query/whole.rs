@@ -55,7 +55,7 @@ impl Queries {
         tally: &'a Tally,
     ) -> BoxStream<'a, Result<Event, CallError>> {
         Box::pin(try_fn_stream(move |out| async move {
-            let memory = Memory::new(self.sources.limits.memory_bytes_max, self.sources.limits.pool.clone());
+            let memory = Memory::new(self.sources.limits.memory_bytes_max, self.sources.limits.resources.pool.clone());
             let (query, mut returned, mut has_head, mut restarts) =
                 (Whole { query, exposure }, Returned::new(memory), false, 0);
             loop {

@@ -5,7 +5,7 @@ use super::unwritten::end_of_step;
 use super::{Asked, Updates, count, invalid_term};
 use crate::admit::Admitted;
 use crate::write::{PlannedWrite, Privilege, Sender};
-use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, UnusableValues, Update, plan_update};
+use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, Resources, UnusableValues, Update, plan_update};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Bulk};
@@ -140,8 +140,12 @@ impl Updates {
         let Planner { source, limits, _admitted } =
             self.planner(read, options, sender, exposure.control(), deadline).await?;
         exposure.set_evaluating(true);
-        let limits =
-            Limits { web: asked.web.cloned(), unusable: options.notices.then(UnusableValues::default), ..limits };
+        let resources = Resources {
+            web: asked.web.cloned(),
+            unusable: options.notices.then(UnusableValues::default),
+            ..limits.resources
+        };
+        let limits = Limits { resources, ..limits };
         let planned_by = limits.deadline.unwrap_or(deadline);
         let takes_bulks = limits.entry_facts_max.is_some();
         let source = Lookups { exposure: Some(exposure), ..source };
@@ -162,7 +166,7 @@ impl Updates {
             false => Notice::None,
         };
 
-        let unusable = limits.unusable.as_ref().and_then(UnusableValues::notice);
+        let unusable = limits.resources.unusable.as_ref().and_then(UnusableValues::notice);
 
         let check = || has_no_effect(&changes, &source).boxed();
         if condition.is_none() && asked.before_writing(&self.env, planned_by, check()).await? {
@@ -188,7 +192,7 @@ impl Updates {
         let mut limits =
             self.sources.limits_under(scope, tenant.as_ref(), control, end_of_step(&self.env, deadline))?;
         limits.entry_facts_max = takes_bulks.then_some(self.env.sizes().get(Size::EntryFacts));
-        limits.conflicts = self.writes.format.conflicts(read.epoch);
+        limits.settings.conflicts = self.writes.format.conflicts(read.epoch);
         if sender.privilege == Privilege::Data {
             limits.rights = limits.rights.protecting_settings();
         }

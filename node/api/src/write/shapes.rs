@@ -10,7 +10,8 @@
 use super::verdict::wrong_epoch;
 use super::{PlannedWrite, Writes};
 use crate::admit::Turns;
-use beam_engine::{Affected, Limits, QueryError, ScopedShapes, Write};
+use beam_engine::{Limits, QueryError};
+use beam_shacl::{Affected, ScopedShapes, Write};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Position, Version};
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -10,9 +10,10 @@
 
 use super::Compiler;
 use super::formulas::Constant;
-use crate::batch::Var;
-use crate::bits::Bits;
-use crate::plan::{Action, Consumer, Join, Mode, Modifier, Node, Role, Runs, Step, Subquery};
+use crate::context::kept::Runs;
+use crate::plan::{Action, Consumer, Join, Mode, Modifier, Node, Role, Step, Subquery};
+use crate::rows::batch::Var;
+use crate::rows::bits::Bits;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

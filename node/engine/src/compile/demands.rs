@@ -1,11 +1,11 @@
-//! Finds the terms that a filter allows for its variables, as [ranges of ids](crate::values::IdRanges). They may have more terms than
+//! Finds the terms that a filter allows for its variables, as [ranges of ids](crate::rows::values::IdRanges). They may have more terms than
 //! pass the filter, but never fewer.
 
 use super::Compiler;
 use super::block::Block;
 use super::formulas::Constant;
 use crate::Result;
-use crate::values::{IdRange, IdRanges, Scalar};
+use crate::rows::values::{IdRange, IdRanges, Scalar};
 use beam_sparql::algebra::{Expression as E, Operator};
 use beam_wire::TermId;
 use beam_wire::term::{Family, InlineValue, Timestamp};

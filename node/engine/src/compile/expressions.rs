@@ -4,15 +4,14 @@ use super::Compiler;
 use super::block::Block;
 use super::formulas::Wanted;
 use super::hints::equated;
-use crate::QueryError;
-use crate::Result;
-use crate::batch::Var;
-use crate::bits::Bits;
-use crate::expression::{Code, Equality, Evaluation, Expression, Uses};
-use crate::fragment::filter_text;
+use crate::algebra::rewrite::{Optimization, instead_of_function};
+use crate::data::site::Site;
+use crate::operators::fragment::filter_text;
+use crate::plan::expression::{Code, Equality, Evaluation, Expression, Uses};
 use crate::plan::{Action, Mode};
-use crate::rewrite::{Optimization, instead_of_function};
-use crate::site::Site;
+use crate::rows::batch::Var;
+use crate::rows::bits::Bits;
+use crate::{QueryError, Result};
 use beam_functions::{Call, Cell, List, Value, Volatility};
 use beam_sparql::algebra::{Expression as E, Function, Operator};
 use beam_sparql::words;
@@ -55,7 +54,7 @@ impl Compiler<'_> {
 
     /// None unless the sides can come from different rows.
     fn equality(&mut self, [a, b]: [&E; 2]) -> Result<Option<Box<Equality>>> {
-        if !self.optimizes(Optimization::EquiJoin) || self.cx.site.lacks_terms() {
+        if !self.optimizes(Optimization::EquiJoin) || self.cx.setup.site.lacks_terms() {
             return Ok(None);
         }
         self.meter.take(size_of::<Equality>())?;
@@ -70,7 +69,7 @@ impl Compiler<'_> {
     pub(super) fn argument(&mut self, block: &mut Block, source: &E, is_bound: bool) -> Result<Expression> {
         let expression = self.expression(block, source, Wanted::Term)?;
         // The steps of a join run on several cores.
-        let is_bound = is_bound || self.cx.site == Site::View && expression.is_slow();
+        let is_bound = is_bound || self.cx.setup.site == Site::View && expression.is_slow();
         if matches!(source, E::Variable(_)) || !is_bound && !expression.uses.is_local {
             return Ok(expression);
         }
@@ -116,7 +115,7 @@ impl Compiler<'_> {
         let mut uses = Uses::default();
         let code = self.code(block, &mut uses, source)?;
         let formula = if self.optimizes(Optimization::Kernels) { self.formula(source, wanted)? } else { None };
-        let can_travel = self.cx.site.combines_patterns() && !uses.is_local;
+        let can_travel = self.cx.setup.site.combines_patterns() && !uses.is_local;
         let for_views =
             can_travel.then(|| filter_text(source, self.now.as_ref(), |variable| self.scope[variable])).flatten();
         self.meter.take(for_views.as_ref().map_or(0, |expression| expression.text.len()))?;

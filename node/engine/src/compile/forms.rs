@@ -2,9 +2,10 @@
 
 use super::{Block, Compiler};
 use crate::Result;
-use crate::batch::Var;
-use crate::bits::Bits;
-use crate::plan::{Modifier, Node, Slot};
+use crate::plan::{Modifier, Node};
+use crate::rows::batch::Var;
+use crate::rows::bits::Bits;
+use crate::rows::slot::Slot;
 use beam_sparql::Peer;
 use beam_sparql::algebra::{Expression, Name, Pattern, TermPattern, TriplePattern};
 use beam_wire::graphs::Graphs;
@@ -21,7 +22,7 @@ impl Compiler<'_> {
         let block = self.described(pattern, resources)?;
         let mut facts = self.any_triple()?;
         if peer == Some(Peer::Fuseki) {
-            facts.graphs = Graphs::from_ids([facts.graphs.ids(), self.cx.dataset.named.ids()].concat());
+            facts.graphs = Graphs::from_ids([facts.graphs.ids(), self.cx.setup.dataset.named.ids()].concat());
         }
 
         let (vars, triple, adds_incoming) = (block.maybe.clone(), facts.all_vars(), peer == Some(Peer::Rdf4j));

@@ -1,11 +1,11 @@
-//! Compiles expressions for [kernels](crate::expression::Formula).
+//! Compiles expressions for [kernels](crate::plan::expression::Formula).
 
 use super::Compiler;
 use super::block::Block;
 use super::hints::equated;
-use crate::expression::{Condition, Evaluation, Formula, Uses};
-use crate::ids::{Id, UNBOUND};
-use crate::values::{IdRange, Scalar, Truth, unary};
+use crate::plan::expression::{Condition, Evaluation, Formula, Uses};
+use crate::rows::ids::{Id, UNBOUND};
+use crate::rows::values::{IdRange, Scalar, Truth, unary};
 use crate::{QueryError, Result};
 use beam_sparql::algebra::{Expression as E, Operator};
 use beam_wire::TermId;

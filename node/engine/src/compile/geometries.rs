@@ -3,7 +3,7 @@
 use super::Compiler;
 use super::block::Block;
 use crate::Result;
-use crate::expression::{Anchor, Code, Evaluation, GeometryCode, SpatialCode, Uses};
+use crate::plan::expression::{Anchor, Code, Evaluation, GeometryCode, SpatialCode, Uses};
 use beam_functions::constant_geometry;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Expression as E, Function};

@@ -3,12 +3,15 @@
 use super::Compiler;
 use super::block::Block;
 use crate::Result;
-use crate::batch::{Batch, Var};
-use crate::bits::Bits;
-use crate::plan::{Action, Join, Modifier, Node, Role, Runs, Slot, Step, Subquery, Triple};
-use crate::rewrite::Optimization;
-use crate::search::filters::{PROBES_MAX, Probe, tested};
-use crate::values::{IdRange, IdRanges};
+use crate::algebra::rewrite::Optimization;
+use crate::context::kept::Runs;
+use crate::operators::search::filters::{PROBES_MAX, Probe, tested};
+use crate::operators::spatial::SpatialPattern;
+use crate::plan::{Action, Join, Modifier, Node, Role, Step, Subquery, Triple};
+use crate::rows::batch::{Batch, Var};
+use crate::rows::bits::Bits;
+use crate::rows::slot::Slot;
+use crate::rows::values::{IdRange, IdRanges};
 use beam_sparql::algebra::{Expression as E, Operator};
 
 /// A view searches its dictionary for each range of a pattern, without a pause.
@@ -41,13 +44,16 @@ impl Compiler<'_> {
         if self.optimizes(Optimization::EqualVariables) {
             self.add_copies(block, condition);
         }
-        if self.optimizes(Optimization::TextFilters) && !self.cx.site.lacks_terms() && !self.cx.site.has_read_set() {
+        if self.optimizes(Optimization::TextFilters)
+            && !self.cx.setup.site.lacks_terms()
+            && !self.cx.setup.site.has_read_set()
+        {
             self.add_candidates(block, condition)?;
         }
         Ok(is_estimated)
     }
 
-    /// Notes a filter that a [text index](crate::search::filters) may serve, and adds what that has found.
+    /// Notes a filter that a [text index](crate::operators::search::filters) may serve, and adds what that has found.
     fn add_candidates(&mut self, block: &mut Block, condition: &E) -> Result<()> {
         let Some((variable, query)) = tested(condition).filter(|_| self.probes.len() < PROBES_MAX) else {
             return Ok(());
@@ -127,7 +133,7 @@ impl Compiler<'_> {
         let is_small = block.steps.len().max(inner.steps.len()) <= LEADING_STEPS_MAX;
         if !is_small
             || !self.optimizes(Optimization::LeadingExists)
-            || self.cx.site.has_read_set()
+            || self.cx.setup.site.has_read_set()
             || !self.each_graph.is_empty()
         {
             return Ok(());
@@ -136,8 +142,8 @@ impl Compiler<'_> {
         let is_in_star = |own: &Triple| triples(&block.steps).any(|outer| outer.slots[0] == own.slots[0]);
         let branches = || inner.steps.iter().flat_map(few_branches);
         let mut all = triples(&inner.steps).chain(branches().flat_map(|branch| triples(&branch.steps)));
-        let searches = |step: &Step| matches!(&step.action, Action::Provider(provider) if provider.spatial().is_some());
-        if self.cx.site.combines_patterns() && all.all(is_in_star) && !inner.steps.iter().any(searches) {
+        let searches = |step: &Step| matches!(&step.action, Action::Provider(provider) if SpatialPattern::of(&**provider).is_some());
+        if self.cx.setup.site.combines_patterns() && all.all(is_in_star) && !inner.steps.iter().any(searches) {
             return Ok(());
         }
         let mut patterns = self.patterns_and_tables(&inner.steps)?;
@@ -175,7 +181,7 @@ impl Compiler<'_> {
                 self.meter.take(rows.bytes())?;
                 copy.append(self.values(rows.clone()));
             } else if let Action::Provider(provider) = &step.action
-                && let Some(pattern) = provider.spatial()
+                && let Some(pattern) = SpatialPattern::of(&**provider)
             {
                 self.pay_for_graphs(&pattern.triple.graphs)?;
                 self.add(&mut copy, Action::Provider(Box::new(pattern.standalone())), pattern.triple.vars());

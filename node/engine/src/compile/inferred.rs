@@ -1,13 +1,16 @@
-//! Compiles the goals of [inference](crate::inference).
+//! Compiles the goals of [inference](crate::operators::inference).
 
 use super::Compiler;
 use super::block::Block;
 use super::patterns::vars_of;
 use crate::Result;
-use crate::bits::Bits;
-use crate::inference::{AnyOf, Derived, Goal, Schema, Tier, Unfolded, Unfolder};
+use crate::operators::inference::{AnyOf, Derived};
+use crate::plan::provider::RowProvider;
 use crate::plan::{Action, Triple};
-use crate::provider::RowProvider;
+use crate::rows::bits::Bits;
+use crate::schema::Schema;
+use crate::schema::rules::Tier;
+use crate::schema::unfold::{Goal, Unfolded, Unfolder};
 use beam_sparql::algebra::{Expression, Name, TermPattern, TriplePattern};
 use beam_wire::settings::RESERVED;
 use oxrdf::Variable;
@@ -21,7 +24,7 @@ const NEIGHBOURS_MAX: usize = 32;
 impl<'a> Compiler<'a> {
     /// None where only stated facts count.
     pub(super) fn schema(&self) -> Result<Option<&'a Arc<Schema>>> {
-        let Some(schema) = &self.cx.schema else { return Ok(None) };
+        let Some(schema) = &self.cx.setup.schema else { return Ok(None) };
         let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;
         Ok(name.is_none_or(|name| !RESERVED.is_system(&name)).then_some(schema))
     }
@@ -63,7 +66,7 @@ impl<'a> Compiler<'a> {
         if self.sees_vocabulary() || triples.iter().any(|triple| self.compares(triple)) {
             return Ok(false);
         }
-        let Some(schema) = &self.cx.schema else { return Ok(true) };
+        let Some(schema) = &self.cx.setup.schema else { return Ok(true) };
         for triple in triples {
             let reserved = self.meter.reserved();
             let is_inferred = !matches!(Unfolder::new(schema, self.meter, 0).triple(triple)?, Unfolded::Stated);
@@ -80,7 +83,7 @@ impl<'a> Compiler<'a> {
     }
 
     pub(super) fn derived(&mut self, stated: Triple, tier: Tier) -> Result<Box<dyn RowProvider>> {
-        let schema = self.cx.schema.as_ref().expect("only a schema derives facts");
+        let schema = self.cx.setup.schema.as_ref().expect("only a schema derives facts");
         if stated.slots[1].var().is_some() {
             for predicate in schema.built_in_predicates() {
                 self.id(predicate.clone())?;
@@ -121,7 +124,7 @@ impl<'a> Compiler<'a> {
     }
 
     fn add_goal(&mut self, block: &mut Block, goal: &Goal) -> Result<()> {
-        let schema = self.cx.schema.as_ref().expect("goals come from a schema");
+        let schema = self.cx.setup.schema.as_ref().expect("goals come from a schema");
         match goal {
             Goal::Stated(triple) => self.add_stated(block, triple)?,
             Goal::Path(ends, path) => block.append(self.path(ends.each_ref(), path, None)?),
@@ -130,7 +133,7 @@ impl<'a> Compiler<'a> {
             Goal::Any(_, goals) if goals.len() == 1 => self.add_goal(block, &goals[0])?,
             Goal::Any(terms, goals) => self.alternatives(terms, goals).and_then(|any| self.add_any(block, any))?,
             Goal::OneOf(variable, terms) => {
-                let values = crate::batch::Batch::of(terms.len())
+                let values = crate::rows::batch::Batch::of(terms.len())
                     .with(self.var(variable), self.cx.ids.number(terms.iter().copied())?);
                 let label = self.label(&format_args!("{} as", Spaced(terms.iter().map(|term| &schema.terms[term]))));
                 block.append(self.labelled_values(values, label));

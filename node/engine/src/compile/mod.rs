@@ -27,20 +27,22 @@ mod required;
 mod spatial;
 mod vocabulary;
 
-use super::Result;
-use super::batch::{UNDECIDED, Var, rows_for};
-use super::bits::Bits;
-use super::context::{Context, Cx};
-use super::ids::Id;
-use super::memory::Held;
-use super::plan::{Action, Modifier, Node, Slot, Sort, Step};
-use super::site::Site;
-use super::statistics::{Estimated, Statistics};
-use crate::meter::Meter;
-use crate::rewrite::Optimization;
-use crate::search::filters::Probe;
-use crate::shacl::Sight;
-use crate::spatial::Vicinity;
+use crate::Result;
+use crate::algebra::rewrite::Optimization;
+use crate::context::statistics::{Estimated, PatternStatistics};
+use crate::context::streams::rows_for;
+use crate::context::vocabulary::Sight;
+use crate::context::{Context, Cx};
+use crate::data::site::Site;
+use crate::limits::memory::Held;
+use crate::limits::meter::Meter;
+use crate::operators::search::filters::Probe;
+use crate::operators::spatial::Vicinity;
+use crate::plan::{Action, Modifier, Node, Sort, Step};
+use crate::rows::batch::{UNDECIDED, Var};
+use crate::rows::bits::Bits;
+use crate::rows::ids::Id;
+use crate::rows::slot::Slot;
 use beam_sparql::algebra::{Element, Form, Name, Pattern, Quads, Query};
 use beam_wire::TermId;
 use beam_wire::fact::GraphPattern;
@@ -85,8 +87,8 @@ pub struct Compiled {
 
 /// Compiles a query, and gives the context its statistics.
 pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
-    if cx.options.limits.infers() {
-        cx.schema = Some(Box::pin(crate::inference::schema_of(cx)).await?);
+    if cx.options.limits.settings.infers() {
+        cx.setup.schema = Some(Box::pin(crate::operators::inference::schema_of(cx)).await?);
     }
     let mut compiled = compile_with(cx, query, &[]).await?;
     let mut candidates = Vec::new();
@@ -108,7 +110,7 @@ type Candidates = [Option<Vec<TermId>>];
 type Uncounted = Vec<(TermId, Arc<Vicinity>)>;
 
 async fn compile_with(cx: &mut Context<'_>, query: &Query, candidates: &Candidates) -> Result<Compiled> {
-    cx.base = query.base.clone();
+    cx.setup.base = query.base.clone();
     let spatial_predicates = &spatial::indexed_predicates(cx, query).await?;
     let mut meter = cx.meter("the steps of its plan");
     let (mut compiled, mut triples) = meter
@@ -116,18 +118,19 @@ async fn compile_with(cx: &mut Context<'_>, query: &Query, candidates: &Candidat
         .await?;
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
-    cx.batch_rows = rows_for(cx, compiled.names.len());
-    cx.reads_all = waits_for_all(&compiled.root);
-    cx.has_limit = matches!(compiled.root, Node::Modified { modifier: Modifier::Slice { .. }, .. })
+    cx.setup.batch_rows = rows_for(cx, compiled.names.len());
+    cx.setup.reads_all = waits_for_all(&compiled.root);
+    cx.setup.has_limit = matches!(compiled.root, Node::Modified { modifier: Modifier::Slice { .. }, .. })
         || matches!(compiled.shape, Shape::Boolean(_));
     if let [only] = &mut triples[..] {
-        cx.reads_one_graph = cx.site.sends_fragments() && only.is_whole_graph() && has_lone_pattern(&compiled.root);
+        cx.setup.reads_one_graph =
+            cx.setup.site.sends_fragments() && only.is_whole_graph() && has_lone_pattern(&compiled.root);
         // Only EXPLAIN has a use for the size, which takes a round trip.
-        if cx.reads_one_graph && cx.options.wanted == Wanted::Result {
+        if cx.setup.reads_one_graph && cx.options.wanted == Wanted::Result {
             only.ignore_graph();
         }
     }
-    cx.statistics = Statistics::of(cx, &triples).await?;
+    cx.setup.statistics = PatternStatistics::of(cx, &triples).await?;
     // A count includes all graphs. In a plan, it would show where the geometries are that the caller may not read.
     if cx.options.limits.rights.may_read(GraphPattern::Any) {
         for (predicate, vicinity) in std::mem::take(&mut compiled.uncounted) {
@@ -215,7 +218,7 @@ impl<'a> Compiler<'a> {
         let pattern = &self.query.pattern;
         let (mut root, shape, columns) = match &self.query.form {
             // The results of a fragment's aggregates are partial, so nothing is computed from them.
-            Form::Select if self.cx.site == Site::Fragment => {
+            Form::Select if self.cx.setup.site == Site::Fragment => {
                 let block = self.pattern(aggregated(pattern).unwrap_or(pattern))?;
                 (self.node(block), Shape::Solutions { variables: Vec::new() }, Vec::new())
             }
@@ -254,7 +257,9 @@ impl<'a> Compiler<'a> {
             match top {
                 Node::Modified { input, modifier: Modifier::Slice { .. }, .. } => top = input,
                 Node::Modified { .. } => break,
-                Node::Join(join) => break join.releases = self.cx.site != Site::Fragment && self.cx.centre.is_none(),
+                Node::Join(join) => {
+                    break join.releases = self.cx.setup.site != Site::Fragment && self.cx.setup.centre.is_none();
+                }
             }
         }
         self.settle()?;

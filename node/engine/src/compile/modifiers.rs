@@ -4,12 +4,11 @@ use super::block::Block;
 use super::exists::Outer;
 use super::partitioned::Sending;
 use super::{Compiler, is_ordered};
-use crate::QueryError;
-use crate::Result;
-use crate::bits::Bits;
-use crate::expression::{Code, FilterText};
+use crate::algebra::rewrite::{Optimization, instead_of_function};
+use crate::plan::expression::{Code, FilterText};
 use crate::plan::{Aggregation, Consumer, Function, Group, Modifier, Node, Partial, Sort};
-use crate::rewrite::{Optimization, instead_of_function};
+use crate::rows::bits::Bits;
+use crate::{QueryError, Result};
 use beam_functions::{Aggregate, SpatialAggregate};
 use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
 use beam_wire::mutant::{Mutant, is_mutated};
@@ -115,7 +114,7 @@ impl Compiler<'_> {
                 join.set_consumer(Consumer::Distinct { limit: skip + take });
             }
             // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
-            if this.cx.site.lacks_terms() { input } else { this.modified(input, Modifier::Slice { skip, take }) }
+            if this.cx.setup.site.lacks_terms() { input } else { this.modified(input, Modifier::Slice { skip, take }) }
         }))
     }
 
@@ -152,7 +151,7 @@ impl Compiler<'_> {
                 this.settle()?;
                 // A variable that is always bound need not be fetched to be counted.
                 let counts_rows =
-                    matches!(function, Function::Count) && distinct.is_none() && !this.cx.site.lacks_terms();
+                    matches!(function, Function::Count) && distinct.is_none() && !this.cx.setup.site.lacks_terms();
                 let is_certain = |code: &Code| matches!(code, Code::Variable(var) if block.certain.contains(*var));
                 let argument = argument.filter(|argument| !counts_rows || !is_certain(&argument.code));
                 group.aggregates.push(Aggregation { function, argument, distinct, result, partial: None });
@@ -170,7 +169,7 @@ impl Compiler<'_> {
             };
             group.depends_on_order = group.aggregates.iter().any(picks_by_order) && !is_ordered(&input);
             if let Node::Join(join) = &mut input
-                && this.cx.site.combines_patterns()
+                && this.cx.setup.site.combines_patterns()
             {
                 join.set_consumer(this.partials(&mut group));
             }

@@ -3,10 +3,11 @@
 use super::Compiler;
 use super::spatial::VISIT_STEPS;
 use crate::Result;
-use crate::batch::Var;
-use crate::expression::{Anchor, Code, Evaluation, GeometryCode, SpatialCode};
+use crate::operators::spatial::{Radius, number_of};
+use crate::plan::expression::{Anchor, Code, Evaluation, GeometryCode, SpatialCode};
+use crate::plan::nearest::Scale;
 use crate::plan::{Action, Step};
-use crate::spatial::{Radius, Scale, number_of};
+use crate::rows::batch::Var;
 use beam_functions::{Cell, Operator, Reach};
 use oxrdf::Term;
 use oxrdf::vocab::xsd;

@@ -1,4 +1,4 @@
-//! Compiles the patterns that [each partition can finish](crate::fragment::Partitioned).
+//! Compiles the patterns that [each partition can finish](crate::plan::partitioned::Partitioned).
 //!
 //! A pattern with groups or DISTINCT is sent as it is if its rows are [partitioned](super::partitioning). If only the
 //! input of a group is, the group is computed in two levels: `COUNT(DISTINCT ?s)` is the sum of its results in all
@@ -8,9 +8,11 @@ use super::Compiler;
 use super::block::Block;
 use super::partitioning::{Survey, can_aggregate, is_partitioned, list, text_of};
 use crate::Result;
-use crate::fragment::{Partitioned, name};
-use crate::plan::{Modifier, Slot};
-use crate::rewrite::in_scope;
+use crate::algebra::rewrite::in_scope;
+use crate::plan::Modifier;
+use crate::plan::partitioned::Partitioned;
+use crate::plan::print::name;
+use crate::rows::slot::Slot;
 use beam_sparql::algebra::{Aggregate, AggregateFunction, Element, Expression, Operator, Pattern};
 use oxrdf::Variable;
 
@@ -62,7 +64,7 @@ impl Compiler<'_> {
     pub(super) fn survey<'p>(&self, pattern: &'p Pattern) -> Option<Survey<'p>> {
         let cx = self.cx;
         let can_send =
-            cx.site.combines_patterns() && cx.sends_centres() && matches!(self.sending, Sending::IfPartitioned);
+            cx.setup.site.combines_patterns() && cx.sends_centres() && matches!(self.sending, Sending::IfPartitioned);
         let has_fixed_graphs = self.graph.and_then(Slot::var).is_none();
         let stands_alone = has_fixed_graphs && self.preamble.is_none() && self.outer.maybe.is_empty();
         if can_send && stands_alone { Survey::of(pattern) } else { None }

@@ -5,7 +5,7 @@
 //! it. Projections, groups and DISTINCT keep it if they keep the variable. GRAPH keeps it unless the list of all graphs
 //! matters, which no partition has.
 
-use crate::search::TEXT_QUERY;
+use crate::algebra::rewrite::TEXT_QUERY;
 use beam_functions::Volatility;
 use beam_sparql::Child;
 use beam_sparql::algebra::{

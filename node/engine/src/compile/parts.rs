@@ -7,8 +7,8 @@
 //! The order of the text is always possible: every step needs only steps before it.
 
 use super::Compiler;
-use crate::bits::Bits;
 use crate::plan::{Action, Join, Step};
+use crate::rows::bits::Bits;
 use beam_wire::env::Size;
 
 /// A part has this fraction of the steps that a join may have.

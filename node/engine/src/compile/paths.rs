@@ -1,12 +1,13 @@
-//! Compiles property paths with a closure or a negation. The others have been [rewritten](crate::rewrite) as triples.
+//! Compiles property paths with a closure or a negation. The others have been [rewritten](crate::algebra::rewrite) as triples.
 
 use super::Compiler;
 use super::block::Block;
 use super::patterns::vars_of;
 use crate::Result;
-use crate::bits::Bits;
-use crate::inference::{Tier, Unfolder};
 use crate::plan::{Action, Edge, Path, Triple};
+use crate::rows::bits::Bits;
+use crate::schema::rules::Tier;
+use crate::schema::unfold::Unfolder;
 use beam_sparql::algebra::{Expression, Name, Path as P, TermPattern, TriplePattern};
 use oxrdf::{NamedNode, Variable};
 

@@ -3,17 +3,17 @@
 use super::Compiler;
 use super::block::Block;
 use super::exists::Outer;
-
 use crate::Result;
-use crate::batch::{Batch, Var};
-use crate::bits::Bits;
-use crate::dataset::is_alias;
-use crate::ids::{Id, UNBOUND};
-use crate::inference::Tier;
-use crate::plan::{Action, Mode, Modifier, Role, Slot, Triple};
-use crate::provider;
-use crate::rewrite::needs_each_graph;
-use crate::statistics::Estimated;
+use crate::algebra::rewrite::needs_each_graph;
+use crate::context::statistics::Estimated;
+use crate::limits::rights::is_alias;
+use crate::operators::provided;
+use crate::plan::{Action, Mode, Modifier, Role, Triple};
+use crate::rows::batch::{Batch, Var};
+use crate::rows::bits::Bits;
+use crate::rows::ids::{Id, UNBOUND};
+use crate::rows::slot::Slot;
+use crate::schema::rules::Tier;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern, Values};
 use beam_wire::TermId;
@@ -190,16 +190,16 @@ impl Compiler<'_> {
     }
 
     fn is_centre(&self, slot: Slot) -> bool {
-        self.cx.centre.as_ref().zip(slot.var()).is_some_and(|(centre, var)| self.names[var] == centre.name)
+        self.cx.setup.centre.as_ref().zip(slot.var()).is_some_and(|(centre, var)| self.names[var] == centre.name)
     }
 
     /// The graphs that a pattern reads here.
     pub(super) fn current_graphs(&self) -> Result<Graphs> {
         let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;
         let graphs = match (self.graph, name) {
-            (None, _) => self.cx.dataset.default.clone(),
-            (Some(_), None) => self.cx.dataset.named.clone(),
-            (Some(_), Some(name)) => self.cx.dataset.graph(name),
+            (None, _) => self.cx.setup.dataset.default.clone(),
+            (Some(_), None) => self.cx.setup.dataset.named.clone(),
+            (Some(_), Some(name)) => self.cx.setup.dataset.graph(name),
         };
         self.pay_for_graphs(&graphs)?;
         Ok(graphs)
@@ -225,7 +225,7 @@ impl Compiler<'_> {
     pub(super) fn labelled_values(&mut self, values: Batch, label: impl Into<String>) -> Block {
         let certain: Bits = values.columns.iter().filter(|(_, ids)| !ids.contains(&UNBOUND)).map(|c| c.0).collect();
         let maybe = values.vars();
-        let provider = Box::new(provider::Values { rows: values, certain: certain.clone(), label: label.into() });
+        let provider = Box::new(provided::Values { rows: values, certain: certain.clone(), label: label.into() });
         let steps = vec![self.step(Action::Provider(provider), maybe.clone(), certain.clone())];
         Block { steps, certain, maybe, ..Block::default() }
     }

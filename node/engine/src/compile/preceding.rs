@@ -8,9 +8,9 @@
 use super::Compiler;
 use super::block::Block;
 use crate::Result;
-use crate::bits::Bits;
+use crate::plan::provider::Demand;
 use crate::plan::{Action, Join, Mode, Node, Step};
-use crate::provider::Demand;
+use crate::rows::bits::Bits;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Pattern};
 use std::mem::take;

@@ -2,16 +2,19 @@
 
 use super::Compiler;
 use super::exists::Outer;
-use crate::batch::{UNDECIDED, Var};
-use crate::bits::Bits;
-use crate::context::{Context, Cx};
-use crate::dataset::Dataset;
-use crate::meter::Meter;
+use crate::algebra::parse::empty_query;
+use crate::context::statistics::{Estimated, PatternStatistics};
+use crate::context::vocabulary::Sight;
+use crate::context::{Context, Cx, Options};
+use crate::data::dataset::Dataset;
+use crate::data::remote::Remote;
+use crate::data::source::{Found, Source};
+use crate::limits::memory::Held;
+use crate::limits::meter::Meter;
 use crate::plan::Join;
-use crate::shacl::Sight;
-use crate::statistics::{Estimated, Statistics};
-use crate::task::empty_query;
-use crate::{Found, Held, QueryError, Remote, Result, Source};
+use crate::rows::batch::{UNDECIDED, Var};
+use crate::rows::bits::Bits;
+use crate::{QueryError, Result};
 use beam_sparql::algebra::Pattern;
 use beam_wire::{CallError, Term, TermId, fact};
 use foldhash::HashMap;
@@ -66,7 +69,7 @@ impl Prepared {
 
         let new = &numbering.triples[self.numbering.triples.len()..];
         if !new.is_empty() {
-            cx.statistics.append(Statistics::of(cx, new).await?);
+            cx.setup.statistics.append(PatternStatistics::of(cx, new).await?);
         }
         self.numbering = numbering;
         Ok(joins)
@@ -75,7 +78,8 @@ impl Prepared {
 
 /// The mistakes that [`Prepared::add`] would find with any data, by the positions of their patterns.
 pub fn mistakes(patterns: &[&Parameterized], meter: &Meter<'_>) -> Result<BTreeMap<usize, QueryError>> {
-    let options = meter.options();
+    let (limits, env) = meter.limits();
+    let options = Options::new(env, limits.clone());
     let data = Remote { source: &NoFacts, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
     let dataset = Dataset::of(&empty_query(None), &options.limits);
     let cx = Box::new(Context::new(&data, options, dataset));

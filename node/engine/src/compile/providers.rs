@@ -4,13 +4,14 @@ use super::Compiler;
 use super::block::Block;
 use super::patterns::vars_of;
 use super::preceding::Preceding;
-use crate::batch::Var;
-use crate::bits::Bits;
+use crate::algebra::rewrite::TEXT_QUERY;
+use crate::data::site::Site;
+use crate::operators::search::TextSearch;
+use crate::operators::service::{OuterTerm, Service};
+use crate::plan::provider::{Demand, RowProvider};
 use crate::plan::{Action, Join, Mode, Node, Step};
-use crate::provider::{Demand, RowProvider};
-use crate::search::{TEXT_QUERY, TextSearch};
-use crate::service::{OuterTerm, Service};
-use crate::site::Site;
+use crate::rows::batch::Var;
+use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
 use beam_sparql::algebra::{self, Name, Pattern, TermPattern, TriplePattern};
 use foldhash::HashMap;
@@ -31,7 +32,7 @@ impl Compiler<'_> {
         if searches.is_empty() {
             return Ok(others);
         }
-        if self.cx.site == Site::Fragment {
+        if self.cx.setup.site == Site::Fragment {
             return Err(QueryError::Unsupported("this api node does not know text:query: upgrade it".into()));
         }
         let mut cells = HashMap::from_iter(others.iter().filter_map(|triple| Some((cell_of(triple)?, &triple.object))));

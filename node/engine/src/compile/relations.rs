@@ -13,10 +13,10 @@
 use super::Compiler;
 use super::block::Block;
 use super::patterns::vars_of;
-use crate::bits::Bits;
-use crate::inference::AnyOf;
+use crate::algebra::rewrite::relations::{GEO, each_pattern, is_relation, relation_function};
+use crate::operators::inference::AnyOf;
 use crate::plan::{Action, Join};
-use crate::rewrite::relations::{GEO, each_pattern, is_relation, relation_function};
+use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Function, Name, Pattern, TermPattern, TriplePattern};
@@ -60,7 +60,7 @@ impl Compiler<'_> {
     /// Whether a pattern compares geometries. A triple term has none.
     pub(super) fn compares(&self, triple: &TriplePattern) -> bool {
         let has_triple_term = [&triple.subject, &triple.object].iter().any(|end| matches!(end, TermPattern::Triple(_)));
-        self.cx.options.limits.compares_geometries() && is_relation(&triple.predicate) && !has_triple_term
+        self.cx.options.limits.settings.compares_geometries() && is_relation(&triple.predicate) && !has_triple_term
     }
 
     fn add_relation(&mut self, block: &mut Block, relation: &TriplePattern, others: &[&TriplePattern]) -> Result<()> {

@@ -1,17 +1,19 @@
-//! Lets a [spatial index](crate::spatial) serve the patterns below a filter or an order.
+//! Lets a [spatial index](crate::operators::spatial) serve the patterns below a filter or an order.
 
 use super::Compiler;
 use super::block::Block;
 use super::nearness::{Distance, Nearness};
 use crate::Result;
-use crate::batch::Var;
-use crate::bits::Bits;
+use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
-use crate::expression::{Anchor, Code};
-use crate::plan::{Action, Join, Modifier, Node, Slot, Sort, Step, Triple};
-use crate::rewrite::Optimization;
-use crate::site::Site;
-use crate::spatial::{Nearest, SpatialPattern, Vicinity};
+use crate::data::site::Site;
+use crate::operators::spatial::{SpatialPattern, Vicinity};
+use crate::plan::expression::{Anchor, Code};
+use crate::plan::nearest::Nearest;
+use crate::plan::{Action, Join, Modifier, Node, Sort, Step, Triple};
+use crate::rows::batch::Var;
+use crate::rows::bits::Bits;
+use crate::rows::slot::Slot;
 use beam_functions::Function;
 use beam_sparql::Child;
 use beam_sparql::algebra::Query;
@@ -28,9 +30,10 @@ pub(super) const VISIT_STEPS: usize = 10;
 
 /// The predicates whose spatial indexes a query may use.
 pub async fn indexed_predicates(cx: Cx<'_>, query: &Query) -> Result<Vec<TermId>> {
-    let has_indexes = cx.site == Site::View || cx.site.sends_fragments();
-    let has_call =
-        || cx.options.limits.compares_geometries() || Child::Pattern(&query.pattern).calls(Function::is_spatial);
+    let has_indexes = cx.setup.site == Site::View || cx.setup.site.sends_fragments();
+    let has_call = || {
+        cx.options.limits.settings.compares_geometries() || Child::Pattern(&query.pattern).calls(Function::is_spatial)
+    };
     if !has_indexes || !cx.optimizes(Optimization::SpatialIndex) || !has_call() {
         return Ok(Vec::new());
     }
@@ -79,7 +82,7 @@ impl Compiler<'_> {
             }
 
             if let Action::Provider(provider) = &mut step.action
-                && let Some(pattern) = provider.spatial_mut()
+                && let Some(pattern) = SpatialPattern::of_mut(&mut **provider)
                 && pattern.shape == shape
                 && pattern.vicinities.len() < VICINITIES_MAX
             {
@@ -125,7 +128,7 @@ impl Compiler<'_> {
             for (position, step) in join.steps.iter_mut().enumerate().filter(|(_, step)| step.after.is_empty()) {
                 let triple = match &mut step.action {
                     Action::Triple(triple) => Some(&*triple),
-                    Action::Provider(provider) => provider.spatial().map(|pattern| &pattern.triple),
+                    Action::Provider(provider) => SpatialPattern::of(&**provider).map(|pattern| &pattern.triple),
                     _ => None,
                 };
                 let Some(triple) = triple else { continue };

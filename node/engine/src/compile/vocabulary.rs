@@ -2,9 +2,10 @@
 
 use super::Compiler;
 use crate::Result;
+use crate::context::vocabulary::Sight;
+use crate::operators::vocabulary::WithVocabulary;
 use crate::plan::Triple;
-use crate::provider::RowProvider;
-use crate::shacl::{Sight, WithVocabulary};
+use crate::plan::provider::RowProvider;
 
 impl Compiler<'_> {
     /// Whether patterns may have other facts here than the data has.
@@ -17,7 +18,7 @@ impl Compiler<'_> {
         if !self.sees_vocabulary() {
             return Ok(None);
         }
-        let Some(reader) = self.cx.vocabulary.as_ref() else { return Ok(None) };
+        let Some(reader) = self.cx.setup.vocabulary.as_ref() else { return Ok(None) };
 
         let [subject, predicate, object] = stated.slots.map(|slot| slot.term_id(&self.cx.ids));
         let estimate = reader.vocabulary.estimate([subject?, predicate?, object?]);

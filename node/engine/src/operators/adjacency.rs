@@ -10,13 +10,16 @@
 //! [gathers](super::gather). Those lists are held until the batch is joined.
 
 use crate::Result;
-use crate::batch::{Batch, Rows};
-use crate::bits::Bits;
-use crate::context::{Cx, lock};
-use crate::data::{Indexed, ListScan, Property};
-use crate::ids::Id;
-use crate::kept::{Index, IndexKey};
-use crate::plan::{Slot, Triple};
+use crate::context::Cx;
+use crate::context::changed_keys::ChangedKeys;
+use crate::context::kept::{Index, IndexKey};
+use crate::data::indexes::{Indexed, ListScan, Property};
+use crate::limits::lock;
+use crate::plan::Triple;
+use crate::rows::batch::{Batch, Rows};
+use crate::rows::bits::Bits;
+use crate::rows::ids::Id;
+use crate::rows::slot::Slot;
 use async_fn_stream::try_fn_stream;
 use beam_segments::numbering::ABSENT;
 use futures::TryStreamExt;
@@ -28,34 +31,13 @@ const CHANGED_KEY_BYTES: usize = 48;
 /// A step of a predicate scan counts as the work of so many rows.
 const SCAN_STEP_ROWS: usize = 8192;
 
-/// A set that most keys of a batch are not in. One mark by their low bits rules out nearly all of those.
-pub struct ChangedKeys {
-    sorted: Vec<Id>,
-    /// Their number is a power of two.
-    marks: Vec<bool>,
-}
-
-impl ChangedKeys {
-    fn new(mut keys: Vec<Id>) -> ChangedKeys {
-        keys.sort_unstable();
-        let mut marks = vec![false; (16 * keys.len()).next_power_of_two().max(1024)];
-        let low_bits = marks.len() - 1;
-        keys.iter().for_each(|key| marks[*key as usize & low_bits] = true);
-        ChangedKeys { sorted: keys, marks }
-    }
-
-    fn contains(&self, key: Id) -> bool {
-        self.marks[key as usize & (self.marks.len() - 1)] && self.sorted.binary_search(&key).is_ok()
-    }
-}
-
 impl Index {
     /// The lists of a pattern by the variable that a batch binds. None if the view refuses them, or they do not fit into memory.
     pub fn get(cx: Cx<'_>, triple: &Triple, key @ (_, from): IndexKey) -> Result<Option<Arc<Index>>> {
-        let mut indexes = lock(&cx.kept.indexes);
+        let mut indexes = lock(&cx.state.kept.indexes);
         let (count, index) = indexes.entry(key).or_default();
         if index.is_none() {
-            let facts = cx.data.indexed(property(triple, from), count.keys, &cx.options.limits.control)?;
+            let facts = cx.data.indexed(property(triple, from), count.keys, &cx.options.limits.resources.control)?;
             *index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from, 0))?;
         }
         if index.is_none() {
@@ -69,12 +51,14 @@ impl Index {
         let (_, from) = key;
         let keys = triple.slots[from].column(batch);
         let mut steps = cx.data.scan_lists(property(triple, from), &keys);
-        let mut held = cx.shortcuts.hold("its indexes");
+        let mut held = cx.resources.shortcuts.hold("its indexes");
         let index = loop {
             let step = steps.try_next().await?;
             held.resize(0)?;
             match step {
-                Some(ListScan::Unfinished { bytes }) if cx.shortcuts.can_spare(bytes) => held.resize(bytes)?,
+                Some(ListScan::Unfinished { bytes }) if cx.resources.shortcuts.can_spare(bytes) => {
+                    held.resize(bytes)?
+                }
                 Some(ListScan::Finished(facts)) => {
                     let own_bytes = facts.adjacency.bytes();
                     break Index::hold(cx, facts, from, own_bytes)?;
@@ -84,7 +68,7 @@ impl Index {
             cx.work(SCAN_STEP_ROWS).await;
         };
         if index.is_none() {
-            lock(&cx.kept.indexes).entry(key).or_default().0.unscanned_rows = batch.len;
+            lock(&cx.state.kept.indexes).entry(key).or_default().0.unscanned_rows = batch.len;
         }
         Ok(index)
     }
@@ -92,10 +76,10 @@ impl Index {
     /// None if the query cannot spare the memory for the corrections, and for the lists as far as they are its own.
     fn hold(cx: Cx<'_>, mut facts: Indexed, from: usize, own_bytes: usize) -> Result<Option<Arc<Index>>> {
         let bytes = own_bytes + CHANGED_KEY_BYTES * (facts.changed.len() + facts.added.len());
-        if !cx.shortcuts.can_spare(bytes) {
+        if !cx.resources.shortcuts.can_spare(bytes) {
             return Ok(None);
         }
-        let mut held = cx.shortcuts.hold("its indexes");
+        let mut held = cx.resources.shortcuts.hold("its indexes");
         held.resize(bytes)?;
         facts.added.sort_unstable();
         let added = ChangedKeys::new(facts.added.iter().map(|[key, _]| *key).collect());
@@ -159,7 +143,7 @@ impl Index {
                     let centres = triple.centre().column(&joined);
                     joined = joined.filter(|row| wanted.contains(centres[row]));
                 }
-                cx.facts.fetch_add(joined.len as u64, Relaxed);
+                cx.state.facts.fetch_add(joined.len as u64, Relaxed);
                 joined.keep(&needed)
             };
             for added in self.join_added(cx, triple, &batch) {

@@ -1,6 +1,6 @@
 //! One aggregate of all groups.
 //!
-//! Sums and extremes are [values](crate::values) in a column. What these cannot take, such as a long text or a number of a hundred
+//! Sums and extremes are [values](crate::rows::values) in a column. What these cannot take, such as a long text or a number of a hundred
 //! digits, goes to an accumulator of `beam-functions` for its group. In the end, the value joins that accumulator, if there is one.
 //! Accumulators take no further rows once they have filled the memory. Those rows are [deferred](super::deferred).
 
@@ -8,19 +8,20 @@ use super::deferred::by_group;
 use super::distinct::first_rows;
 use super::seen::SeenIds;
 use crate::Result;
-use crate::batch::{Batch, KEY, UNDECIDED, Var, WEIGHT};
-use crate::bits::Bits;
+use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
-use crate::expression::Code;
-use crate::ids::{Id, UNBOUND};
-use crate::memory::Held;
-use crate::meter::Meter;
+use crate::context::slices::Slices;
+use crate::context::spill::{Overflow, Spilled};
+use crate::limits::memory::Held;
+use crate::limits::meter::Meter;
+use crate::plan::expression::Code;
 use crate::plan::{Aggregation, Function};
-use crate::rewrite::Optimization;
-use crate::spill::{Overflow, Spilled};
-use crate::table::KeySet;
-use crate::terms::{EncodedTerms, Slices};
-use crate::values::Scalar;
+use crate::rows::batch::{Batch, KEY, UNDECIDED, Var, WEIGHT};
+use crate::rows::bits::Bits;
+use crate::rows::ids::{Id, UNBOUND};
+use crate::rows::keys::KeySet;
+use crate::rows::terms::EncodedTerms;
+use crate::rows::values::Scalar;
 use beam_functions::{Accumulator, Aggregate, Cell, Operator};
 use beam_segments::numbering::ABSENT;
 use beam_wire::TermId;
@@ -72,7 +73,7 @@ enum DistinctValues {
 impl DistinctValues {
     fn new(cx: Cx<'_>, aggregation: &Aggregation, keys: &Bits) -> Option<DistinctValues> {
         let vars = aggregation.distinct.as_ref()?;
-        let held = cx.memory.hold("its groups");
+        let held = cx.resources.memory.hold("its groups");
         let is_one_count = keys.is_empty() && matches!(aggregation.function, Function::Count);
         if is_one_count
             && cx.optimizes(Optimization::Kernels)
@@ -101,7 +102,7 @@ impl<'a> State<'a> {
             accumulators: Vec::new(),
             chosen: Vec::new(),
             accumulator_bytes: 0,
-            held: cx.memory.hold(aggregation.accumulated()),
+            held: cx.resources.memory.hold(aggregation.accumulated()),
             deferred: None,
         }
     }
@@ -343,7 +344,7 @@ impl<'a> State<'a> {
         let mut meter = cx.meter(self.aggregation.accumulated());
         let mut current = None;
         let mut seen = HashSet::default();
-        let mut seen_held = cx.memory.hold("its groups");
+        let mut seen_held = cx.resources.memory.hold("its groups");
         while let Some(rows) = batches.try_next().await? {
             let mut slices = Slices::new(&rows, Bits::from_iter([ELEMENT]));
             while let Some((slice, terms)) = slices.next(cx).await? {

@@ -6,12 +6,12 @@
 //!
 //! It is chosen in a view with all facts, if the predicates have a full batch of facts on average.
 
-use crate::batch::{Batch, Rows, Var};
-use crate::bits::Bits;
+use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
+use crate::data::site::Site;
 use crate::plan::{Function, Group, Node, Step, Triple};
-use crate::rewrite::Optimization;
-use crate::site::Site;
+use crate::rows::batch::{Batch, Rows, Var};
+use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -29,7 +29,7 @@ impl<'a> ByPredicate<'a> {
     pub fn of(cx: Cx<'_>, group: &'a Group, input: &'a Node) -> Option<ByPredicate<'a>> {
         let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
         let has_distinct = group.aggregates.iter().any(|aggregate| aggregate.distinct.is_some());
-        let has_all_facts = cx.site == Site::View && cx.centre.is_none();
+        let has_all_facts = cx.setup.site == Site::View && cx.setup.centre.is_none();
         if !(only_counts && has_distinct && has_all_facts && cx.optimizes(Optimization::ByPredicate)) {
             return None;
         }

@@ -4,12 +4,15 @@
 //! above it drops repeated triples. DESCRIBE returns concise bounded descriptions: the facts of a resource, and then, breadth first, those
 //! of the blank nodes among their objects. For RDF4J, it also goes the other way. It holds all resources that it has described.
 
-use crate::batch::{Batch, Rows, Var, coalesce, rows_for};
-use crate::bits::Bits;
+use crate::Result;
 use crate::context::Cx;
-use crate::plan::{Slot, Triple};
-use crate::table::KeySet;
-use crate::{Held, Result};
+use crate::context::streams::{coalesce, rows_for};
+use crate::limits::memory::Held;
+use crate::plan::Triple;
+use crate::rows::batch::{Batch, Rows, Var};
+use crate::rows::bits::Bits;
+use crate::rows::keys::KeySet;
+use crate::rows::slot::Slot;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{StreamExt, TryStreamExt};
@@ -88,7 +91,7 @@ struct Walk {
 
 impl Walk {
     fn new(cx: Cx<'_>, [from, to]: [Var; 2], is_start: fn(&TermId) -> bool) -> Walk {
-        let (seen, held) = (KeySet::new(&Bits::from_iter([from])), cx.memory.hold("the described resources"));
+        let (seen, held) = (KeySet::new(&Bits::from_iter([from])), cx.resources.memory.hold("the described resources"));
         Walk { from, to, is_start, seen, held }
     }
 

@@ -4,9 +4,9 @@
 //! is enough. They are sorted for that by a radix sort, which keeps the order within each group.
 
 use crate::Result;
-use crate::batch::{Batch, KEY, Rows, later};
 use crate::context::Cx;
-use crate::spill::Spilled;
+use crate::context::spill::Spilled;
+use crate::rows::batch::{Batch, KEY, Rows, later};
 use beam_wire::env::Size;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::ops::Range;
@@ -21,8 +21,8 @@ pub fn by_group(cx: Cx<'_>, file: Spilled, groups: Range<usize>) -> Rows<'_> {
     if groups.len() == 1 || file.rows() == 0 {
         return file.read();
     }
-    let is_large =
-        cx.sizes().is_exceeded(Size::DeferredRows, file.rows()) || file.rows() > cx.memory.portion_rows(ROW_BYTES);
+    let is_large = cx.sizes().is_exceeded(Size::DeferredRows, file.rows())
+        || file.rows() > cx.resources.memory.portion_rows(ROW_BYTES);
     if is_large { later(divided(cx, file, groups)) } else { later(sorted(cx, file)) }
 }
 

@@ -4,12 +4,12 @@
 //! of the input matters, rows take their positions along. What is left of each file ascends by these, and is merged.
 
 use crate::Result;
-use crate::batch::{Batch, KEY, Rows};
-use crate::bits::Bits;
 use crate::context::Cx;
-use crate::ids::UNBOUND;
-use crate::spill::{Overflow, Spilled, in_portions};
-use crate::table::{Inserted, KeySet};
+use crate::context::spill::{Overflow, Spilled, in_portions};
+use crate::rows::batch::{Batch, KEY, Rows};
+use crate::rows::bits::Bits;
+use crate::rows::ids::UNBOUND;
+use crate::rows::keys::{Inserted, KeySet};
 use async_fn_stream::try_fn_stream;
 use futures::{StreamExt, TryStreamExt};
 
@@ -36,7 +36,7 @@ pub fn first_rows<'a>(cx: Cx<'a>, input: Rows<'a>, vars: Bits, kept: Bits) -> Ro
     Box::pin(try_fn_stream(move |out| async move {
         let mut seen = KeySet::new(&vars);
         let mut overflow = Overflow::default();
-        let mut held = cx.memory.hold("its distinct rows");
+        let mut held = cx.resources.memory.hold("its distinct rows");
         while let Some(batch) = input.try_next().await? {
             cx.work(batch.len).await;
             let bytes = seen.bytes();

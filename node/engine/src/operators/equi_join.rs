@@ -10,17 +10,16 @@
 use super::join::Routing;
 use super::join_with;
 use crate::Result;
-use crate::access::TableState;
-use crate::batch::{Batch, KEY, Rows, Var, WEIGHT};
-use crate::bits::Bits;
 use crate::context::Cx;
-use crate::expression::Expression;
-use crate::ids::{Id, UNBOUND};
-use crate::kept::{HashTable, Origin, TableKey};
+use crate::context::kept::{HashTable, Origin, TableKey, TableState};
+use crate::context::slices::Slices;
+use crate::context::table::Table;
+use crate::plan::expression::Expression;
 use crate::plan::{Action, Join, Mode, Place, Step};
-use crate::table::Table;
-use crate::terms::Slices;
-use crate::values::Scalar;
+use crate::rows::batch::{Batch, KEY, Rows, Var, WEIGHT};
+use crate::rows::bits::Bits;
+use crate::rows::ids::{Id, UNBOUND};
+use crate::rows::values::Scalar;
 use async_fn_stream::try_fn_stream;
 use beam_functions::{Cell, Number, Value};
 use beam_wire::term::{InlineValue, Timestamp};
@@ -79,7 +78,7 @@ impl<'a> EquiJoin<'a> {
                         .boxed()
                 };
                 let key = TableKey { origin: Origin::Equality(build.number, steps.clone()), on, vars: vars.clone() };
-                let table = match cx.kept.table_state(&key) {
+                let table = match cx.state.kept.table_state(&key) {
                     TableState::Unavailable => None,
                     _ => HashTable::get(cx, &key, true, || Ok(side())).await?,
                 };
@@ -113,7 +112,7 @@ fn steps_of(cx: Cx<'_>, Place { join, pending, bound, .. }: Place<'_, '_>, vars:
     }
     let stands_alone = |step: &Step| {
         // The bound variables of a pattern become further keys. A transaction would then conflict with more writes.
-        let is_joined = step.triple().is_some() && !cx.site.has_read_set();
+        let is_joined = step.triple().is_some() && !cx.setup.site.has_read_set();
         (is_joined || !step.mentions.meets(bound)) && (&step.after & pending).is_subset(&steps) && !step.is_volatile()
     };
     let is_possible = steps.iter().all(|i| stands_alone(&join.steps[i]));

@@ -7,13 +7,14 @@
 //! Only patterns, and steps that hand their keys to a pattern, run for a gathered batch. All other steps get it in usual parts, and so does
 //! whatever reads the join.
 
-use crate::batch::{Batch, Rows};
 use crate::context::Cx;
-use crate::ids::Id;
-use crate::table::Table;
+use crate::context::kept::Gathering;
+use crate::context::table::Table;
+use crate::rows::batch::{Batch, Rows};
+use crate::rows::ids::Id;
 use async_fn_stream::try_fn_stream;
 use futures::{StreamExt, TryStreamExt};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 
 /// Batches grow to a row for so many bytes of the query's memory: a million rows by default. A step that gets a gathered batch may
 /// unite twice its rows, beyond that.
@@ -23,30 +24,17 @@ const ROWS_MAX: usize = 1 << 22;
 /// A batch has up to this many times the rows of all earlier ones of its step.
 const GROWTH: usize = 4;
 
-/// Whether the joins of a query gather batches, and how large.
-pub struct Gathering {
-    is_on: AtomicBool,
-    /// For more rows, the terms that the steps compute would take too much memory.
-    rows_max: AtomicUsize,
-}
-
-impl Default for Gathering {
-    fn default() -> Gathering {
-        Gathering { is_on: AtomicBool::new(false), rows_max: AtomicUsize::new(usize::MAX) }
-    }
-}
-
 /// Notes that a pattern has had so many keys, and still has no adjacency lists.
 pub fn note_refusal(cx: Cx<'_>, keys: usize) {
     if keys >= cx.full_rows() / 2 {
-        cx.kept.gathering.is_on.store(true, Relaxed);
+        cx.state.kept.gathering.is_on.store(true, Relaxed);
     }
 }
 
 /// Notes that the query's terms come from so many rows of its first step. Those of one batch should stay within `bytes_max`.
 pub fn note_terms(cx: Cx<'_>, rows: usize, bytes_max: usize) {
     if rows > 0 {
-        cx.kept.gathering.rows_max.store(bytes_max / cx.ids.bytes().div_ceil(rows).max(1), Relaxed);
+        cx.state.kept.gathering.rows_max.store(bytes_max / cx.ids.bytes().div_ceil(rows).max(1), Relaxed);
     }
 }
 
@@ -58,7 +46,7 @@ pub fn is_gathered(cx: Cx<'_>, rows: usize) -> bool {
 /// Unites what a step returns for so many rows.
 pub fn gather<'a>(cx: Cx<'a>, mut rows: Rows<'a>, input_rows: usize) -> Rows<'a> {
     // The rows of a query with very many variables are too wide.
-    if !cx.site.is_local() || cx.batch_rows < cx.full_rows() {
+    if !cx.setup.site.is_local() || cx.setup.batch_rows < cx.full_rows() {
         return rows;
     }
     Box::pin(try_fn_stream(move |out| async move {
@@ -85,17 +73,17 @@ pub fn gather<'a>(cx: Cx<'a>, mut rows: Rows<'a>, input_rows: usize) -> Rows<'a>
 
 /// Whether the query can spare the memory for a batch and its table.
 fn can_hold(cx: Cx<'_>, rows: usize, columns: usize) -> bool {
-    cx.memory.can_spare(rows * (columns * size_of::<Id>() + Table::ROW_BYTES))
+    cx.resources.memory.can_spare(rows * (columns * size_of::<Id>() + Table::ROW_BYTES))
 }
 
 /// The size of a step's next batch, given the rows of its input and of its earlier batches.
 fn wanted_rows(cx: Cx<'_>, input_rows: usize, returned: usize) -> usize {
-    let Gathering { is_on, rows_max } = &cx.kept.gathering;
+    let Gathering { is_on, rows_max } = &cx.state.kept.gathering;
     if !is_on.load(Relaxed) {
         return 0;
     }
-    let grown = if cx.reads_all { usize::MAX } else { GROWTH * returned };
-    let wanted = grown.min(rows_max.load(Relaxed)).min(cx.memory.max / MEMORY_BYTES_PER_ROW);
+    let grown = if cx.setup.reads_all { usize::MAX } else { GROWTH * returned };
+    let wanted = grown.min(rows_max.load(Relaxed)).min(cx.resources.memory.max / MEMORY_BYTES_PER_ROW);
     // Most steps return about as many rows as they get. If they end before the next step begins, their memory is free for that.
     let wanted = if is_gathered(cx, input_rows) { wanted.max(2 * input_rows) } else { wanted };
     wanted.min(ROWS_MAX)

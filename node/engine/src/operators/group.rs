@@ -8,13 +8,13 @@
 
 use super::aggregate::State;
 use crate::Result;
-use crate::batch::{Batch, Rows};
-use crate::bits::Bits;
 use crate::context::Cx;
-use crate::memory::Held;
+use crate::context::spill::{Overflow, in_portions};
+use crate::limits::memory::Held;
 use crate::plan::Group;
-use crate::spill::{Overflow, in_portions};
-use crate::table::{Inserted, KeySet};
+use crate::rows::batch::{Batch, Rows};
+use crate::rows::bits::Bits;
+use crate::rows::keys::{Inserted, KeySet};
 use async_fn_stream::try_fn_stream;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::ops::Range;
@@ -37,8 +37,8 @@ impl Group {
                 if keys.is_empty() {
                     table.groups = bindings.clone();
                 }
-                for first in (0..table.groups.len).step_by(cx.batch_rows) {
-                    out.emit(table.results(cx, first..table.groups.len.min(first + cx.batch_rows)).await?).await;
+                for first in (0..table.groups.len).step_by(cx.setup.batch_rows) {
+                    out.emit(table.results(cx, first..table.groups.len.min(first + cx.setup.batch_rows)).await?).await;
                 }
                 inputs.extend(overflow.read());
             }
@@ -75,7 +75,7 @@ impl<'a> GroupTable<'a> {
             keys: KeySet::new(keys),
             groups: Batch::default(),
             states: group.aggregates.iter().map(|aggregation| State::new(cx, aggregation, keys)).collect(),
-            held: cx.memory.hold("its groups"),
+            held: cx.resources.memory.hold("its groups"),
         }
     }
 

@@ -5,13 +5,13 @@
 //! ends. It never spills: if it grows beyond what the query can spare, it is dropped, and keys are read instead.
 
 use crate::Result;
-use crate::access::TableState;
-use crate::batch::{Batch, Rows};
-use crate::bits::Bits;
-use crate::context::{Cx, lock};
-use crate::ids::Id;
-use crate::kept::{HashTable, TableKey};
-use crate::table::Table;
+use crate::context::Cx;
+use crate::context::kept::{HashTable, TableKey, TableState};
+use crate::context::table::Table;
+use crate::limits::lock;
+use crate::rows::batch::{Batch, Rows};
+use crate::rows::bits::Bits;
+use crate::rows::ids::Id;
 use async_fn_stream::try_fn_stream;
 use futures::TryStreamExt;
 use std::sync::Arc;
@@ -24,13 +24,13 @@ impl HashTable {
         is_optional: bool,
         rows: impl FnOnce() -> Result<Rows<'a>>,
     ) -> Result<Option<Arc<HashTable>>> {
-        if let Some((_, Some(table))) = lock(&cx.kept.tables).get(key) {
+        if let Some((_, Some(table))) = lock(&cx.state.kept.tables).get(key) {
             return Ok(Some(table.clone()));
         }
         let rows = rows()?;
         let built = build(cx, key, rows, is_optional).await?.map(Arc::new);
         // Of two threads that have built it, both use the first table.
-        let mut tables = lock(&cx.kept.tables);
+        let mut tables = lock(&cx.state.kept.tables);
         let (state, table) = tables.entry(key.clone()).or_default();
         *table = table.take().or(built);
         *state = if table.is_some() { TableState::Built } else { TableState::Unavailable };
@@ -51,7 +51,7 @@ impl HashTable {
 
 async fn build(cx: Cx<'_>, key: &TableKey, mut rows: Rows<'_>, is_optional: bool) -> Result<Option<HashTable>> {
     let mut all = Batch::default();
-    let memory = if is_optional { &cx.shortcuts } else { &cx.memory };
+    let memory = if is_optional { &cx.resources.shortcuts } else { &cx.resources.memory };
     let mut held = memory.hold("the rows of a sub-select");
     while let Some(batch) = rows.try_next().await? {
         if is_optional && !memory.can_spare(batch.bytes() + batch.len * Table::ROW_BYTES) {

@@ -5,21 +5,22 @@
 //! of pilots gets its names, then its ages, and is returned before more pilots are read. A later batch may take another order, when the
 //! first ones have shown how many rows each step returns. The join holds a stack with one frame, and so a few batches, for each step.
 
-use super::EquiJoin;
+use super::fragment::Star;
 use super::gather::{gather, in_parts, is_gathered, note_terms};
 use super::nested::{correlate, part};
+use super::{EquiJoin, provided, traversal};
 use crate::Result;
-use crate::batch::{Batch, Rows, Var, coalesce, later};
-use crate::bits::Bits;
+use crate::algebra::rewrite::Optimization;
+use crate::context::release::Stretches;
+use crate::context::slices::Slices;
+use crate::context::streams::coalesce;
 use crate::context::{Cx, HeldBatch};
-use crate::fragment::Star;
-use crate::ids::UNBOUND;
-use crate::plan::{Action, Consumer, Join, Place, Slot, Step};
-use crate::release::Stretches;
-use crate::rewrite::Optimization;
-use crate::terms::Slices;
-use crate::values::is_equal_only_to_itself;
-use crate::{provider, traversal};
+use crate::plan::{Action, Consumer, Join, Place, Step};
+use crate::rows::batch::{Batch, Rows, Var, later};
+use crate::rows::bits::Bits;
+use crate::rows::ids::UNBOUND;
+use crate::rows::slot::Slot;
+use crate::rows::values::is_equal_only_to_itself;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
@@ -122,7 +123,7 @@ impl Join {
         let rows = try_fn_stream(move |out| async move {
             let len = bindings.len;
             let is_sole = bindings.is_sole;
-            let mut rows = bindings.into_rows_of(cx.batch_rows);
+            let mut rows = bindings.into_rows_of(cx.setup.batch_rows);
             if is_gathered(cx, len) && self.has_step_for_gathered(&steps) {
                 rows = gather(cx, rows, len);
             }
@@ -214,7 +215,7 @@ impl Join {
     async fn without_losers(&self, cx: Cx<'_>, batch: Batch, pending: &Bits, consumer: &Consumer) -> Result<Batch> {
         if let Consumer::Top(sort) = consumer
             && batch.len > 2 * sort.limit
-            && !cx.site.lacks_terms()
+            && !cx.setup.site.lacks_terms()
             && cx.optimizes(Optimization::EarlyTopK)
             && sort.vars().next().is_some_and(|first| batch.get(first).is_some_and(|ids| !ids.contains(&UNBOUND)))
             && self.keeps_rows(pending, &batch.vars())
@@ -239,7 +240,7 @@ impl Join {
         let held = cx.hold_batch(&batch)?;
         let chosen = self.choose(cx, pending, &bound, len as f64);
         assert!(pending.contains(chosen), "step {chosen} has run already");
-        cx.work(cx.effort.renew()).await;
+        cx.work(cx.state.effort.renew()).await;
 
         let step = &self.steps[chosen];
         let place = Place { join: self, chosen, pending, bound: &bound, rows: len as f64, needed, consumer };
@@ -281,7 +282,7 @@ impl Join {
 
     /// Gives what the step with a number returns for so many rows the size that suits the pending steps.
     fn in_batches<'a>(&self, cx: Cx<'a>, rows: Rows<'a>, number: usize, input_rows: usize, pending: &Bits) -> Rows<'a> {
-        let can_wait = cx.reads_all || cx.site.sends_fragments() && !cx.has_limit && input_rows > 1;
+        let can_wait = cx.setup.reads_all || cx.setup.site.sends_fragments() && !cx.setup.has_limit && input_rows > 1;
         let first_rows = if can_wait { usize::MAX } else { input_rows };
         let rows = cx.measure(number, narrowed(cx, coalesce(cx, rows, first_rows)));
         if self.has_step_for_gathered(pending) { gather(cx, rows, input_rows) } else { rows }
@@ -295,22 +296,22 @@ impl Join {
     /// Fetches a traversal from a step on, if one is planned. Returns whether the step is a pattern whose facts are all here then.
     async fn prefetch(&self, cx: Cx<'_>, chosen: usize, pending: &Bits, batch: &Batch) -> Result<bool> {
         let is_covered =
-            || matches!(&self.steps[chosen].action, Action::Triple(triple) if cx.traversed.covers(triple, batch));
+            || matches!(&self.steps[chosen].action, Action::Triple(triple) if cx.state.traversed.covers(triple, batch));
         if is_covered() {
             return Ok(true);
         }
         let Some((traversal, graphs)) = traversal::plan(cx, self, chosen, pending, batch)? else { return Ok(false) };
-        Box::pin(cx.traversed.fetch(cx, traversal, graphs)).await?;
+        Box::pin(cx.state.traversed.fetch(cx, traversal, graphs)).await?;
         Ok(is_covered())
     }
 }
 
 /// In a query of very many variables, batches have fewer rows, since any step may give them all those columns.
 fn narrowed<'a>(cx: Cx<'a>, rows: Rows<'a>) -> Rows<'a> {
-    if cx.batch_rows == cx.full_rows() {
+    if cx.setup.batch_rows == cx.full_rows() {
         return rows;
     }
-    rows.map_ok(|batch| batch.into_rows_of(cx.batch_rows)).try_flatten().boxed()
+    rows.map_ok(|batch| batch.into_rows_of(cx.setup.batch_rows)).try_flatten().boxed()
 }
 
 impl Step {
@@ -334,8 +335,8 @@ impl Step {
         let on = &batch.vars() & &self.mentions;
         match &self.action {
             Action::Triple(triple) => triple.join(cx, batch, needed),
-            Action::Path(path) => provider::join(cx, path, batch, &on, needed),
-            Action::Provider(rows) => provider::join(cx, &**rows, batch, &on, needed),
+            Action::Path(path) => provided::join(cx, path, batch, &on, needed),
+            Action::Provider(rows) => provided::join(cx, &**rows, batch, &on, needed),
             Action::Union(branches) => {
                 let run = move |i: usize| branches[i].run(cx, batch.clone(), &needed);
                 stream::iter(0..branches.len()).flat_map(run).boxed()

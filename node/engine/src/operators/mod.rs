@@ -9,34 +9,39 @@ mod construct;
 mod deferred;
 mod distinct;
 mod equi_join;
+pub mod fragment;
 mod gather;
 mod group;
 mod hash_join;
+pub mod inference;
 mod join;
 mod nested;
 mod ordered;
 mod parallel;
 mod path;
+pub mod provided;
 mod ranks;
+pub mod search;
 mod seen;
+pub mod service;
 mod sort;
+pub mod spatial;
 mod subquery;
+pub mod traversal;
 mod triple;
+pub mod vocabulary;
 
-pub use adjacency::ChangedKeys;
 pub use distinct::first_rows;
 pub use equi_join::EquiJoin;
-pub use gather::Gathering;
 pub use join::Routing;
 pub use nested::join_with;
 pub use ordered::is_chosen as is_ordered_scan;
-pub use parallel::Cores;
 
-use super::batch::{Batch, Rows, WEIGHT};
-use super::bits::Bits;
-use super::context::Cx;
-use super::plan::{Modifier, Node, Sort};
-use crate::spatial::Nearest;
+use crate::context::Cx;
+use crate::plan::nearest::Nearest;
+use crate::plan::{Modifier, Node, Sort};
+use crate::rows::batch::{Batch, Rows, WEIGHT};
+use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
 use by_predicate::ByPredicate;
 use futures::TryStreamExt;
@@ -111,7 +116,7 @@ impl Modifier {
         match self {
             Modifier::Group(group) => group.run(cx, input, bindings.clone()),
             Modifier::Distinct { vars, ordered } => distinct::distinct(cx, input, vars, *ordered),
-            Modifier::Sort(sort) if cx.site.lacks_terms() => sort.candidates(cx, input),
+            Modifier::Sort(sort) if cx.setup.site.lacks_terms() => sort.candidates(cx, input),
             Modifier::Sort(sort) => sort.run(cx, input, vars),
             Modifier::Slice { skip, take } => slice(input, *skip, *take),
             Modifier::Partitioned(_) => unreachable!("it runs its input by itself"),

@@ -6,13 +6,13 @@
 
 use super::gather::is_gathered;
 use crate::Result;
-use crate::batch::{Batch, Rows, UNDECIDED, Var, WEIGHT};
-use crate::bits::Bits;
+use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
-use crate::memory::Held;
+use crate::context::table::Table;
+use crate::limits::memory::Held;
 use crate::plan::{Join, Mode, Step};
-use crate::rewrite::Optimization;
-use crate::table::Table;
+use crate::rows::batch::{Batch, Rows, UNDECIDED, Var, WEIGHT};
+use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
 use futures::TryStreamExt;
 use oxrdf::Literal;
@@ -55,7 +55,7 @@ pub fn correlate<'a>(
     };
     let keys = table.keys().keep(on);
     Box::pin(try_fn_stream(move |out| async move {
-        let mut held = cx.memory.hold("the rows between its steps");
+        let mut held = cx.resources.memory.hold("the rows between its steps");
         if is_gathered(cx, table.rows.len) {
             held.resize(table.rows.len * Table::ROW_BYTES)?;
         }
@@ -68,8 +68,8 @@ pub fn correlate<'a>(
         }
         let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag).with(UNDECIDED));
         let mut undecided = vec![false; missing];
-        let mut waiting = cx.shortcuts.hold("the rows between its steps");
-        if cx.site.lacks_terms() && pattern.steps.iter().any(Step::is_expression) {
+        let mut waiting = cx.resources.shortcuts.hold("the rows between its steps");
+        if cx.setup.site.lacks_terms() && pattern.steps.iter().any(Step::is_expression) {
             rows = of_decided_keys(rows, tag, &mut undecided, &mut waiting).await?.into_rows(cx);
         }
         while (is_optional || missing > 0)

@@ -9,18 +9,19 @@
 //! It is chosen if the join is expected to have rows for enough of the facts. If it has cost as much as the whole join would,
 //! that runs after all. So the scan holds the objects that it has tried, to leave their rows out then.
 
+use super::fragment::Star;
 use crate::Result;
-use crate::batch::{Batch, Rows, Var, WEIGHT};
-use crate::bits::Bits;
+use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
-use crate::expression::Code;
-use crate::fragment::Star;
-use crate::ids::Id;
-use crate::plan::{Aggregation, Join, Modifier, Node, Slot, Sort, Step, Triple};
-use crate::rewrite::Optimization;
-use crate::table::KeySet;
-use crate::tuning::{EXPRESSION, LOCAL_KEY};
-use crate::values::{IdRange, Scalar, ValueOrder, Valued};
+use crate::limits::tuning::{EXPRESSION, LOCAL_KEY};
+use crate::plan::expression::Code;
+use crate::plan::{Aggregation, Join, Modifier, Node, Sort, Step, Triple};
+use crate::rows::batch::{Batch, Rows, Var, WEIGHT};
+use crate::rows::bits::Bits;
+use crate::rows::ids::Id;
+use crate::rows::keys::KeySet;
+use crate::rows::slot::Slot;
+use crate::rows::values::{IdRange, Scalar, ValueOrder, Valued};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use beam_segments::numbering::ABSENT;
 use beam_wire::TermId;
@@ -90,7 +91,9 @@ impl<'a> Scan<'a> {
             Scan::new(cx, input, Goal { var, descends, rows: 1, has_more_keys: false })
         };
         match modifier {
-            _ if !(cx.site.is_local() || cx.site.combines_patterns()) || !cx.optimizes(Optimization::OrderedScan) => {
+            _ if !(cx.setup.site.is_local() || cx.setup.site.combines_patterns())
+                || !cx.optimizes(Optimization::OrderedScan) =>
+            {
                 None
             }
             Modifier::Sort(sort) if sort.limit <= cx.full_rows() => {
@@ -108,7 +111,7 @@ impl<'a> Scan<'a> {
         let triple = join.steps[position]
             .triple()
             .filter(|triple| !triple.is_incoming && triple.facts(cx) > goal.rows as f64)?;
-        if !cx.site.is_local() {
+        if !cx.setup.site.is_local() {
             let is_star = matches!(input, Node::Join(_))
                 && join.steps.iter().filter_map(Step::triple).all(|other| other.slots[0] == triple.slots[0]);
             let has_long_ties = triple.facts(cx) / triple.distinct(cx, 2) > cx.full_rows() as f64;
@@ -136,7 +139,7 @@ impl<'a> Scan<'a> {
 
     fn run(mut self, needed: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            let is_done = if self.cx.site.is_local() {
+            let is_done = if self.cx.setup.site.is_local() {
                 self.all_lanes(&needed, &out).await?
             } else {
                 self.by_fragments(&needed, &out).await?

@@ -7,69 +7,26 @@
 //! ever waits for a core. So a small query begins at once, and has its core to itself when the shift ends.
 
 use super::join::{Routed, Routing};
-use crate::batch::{Batch, Rows};
-use crate::bits::Bits;
-use crate::context::{Cx, lock};
+use crate::algebra::rewrite::Optimization;
+use crate::context::Cx;
+use crate::limits::cores::THREADS_MAX;
+use crate::limits::lock;
 use crate::plan::Join;
-use crate::rewrite::Optimization;
+use crate::rows::batch::{Batch, Rows};
+use crate::rows::bits::Bits;
 use crate::{Result, STACK_BYTES};
-use beam_wire::env::Env;
 use beam_wire::message::query::Wanted;
 use futures::stream::{self, BoxStream, StreamExt};
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 /// Starting a thread takes about a hundredth of this.
 const SHIFT: Duration = Duration::from_millis(4);
-/// One thread scans and one consumes, so more than these would mostly wait.
-const THREADS_MAX: usize = 8;
 const MORSELS_PER_THREAD: usize = 4;
 /// The batches of a morsel that may wait for the consumer.
 const OUTPUT_MAX: usize = 4;
-
-/// The cores of a node, and how many of them run queries. Clones share that. By default, there are none to spare.
-#[derive(Clone, Debug, Default)]
-pub struct Cores {
-    count: usize,
-    occupied: Arc<AtomicUsize>,
-}
-
-/// Some cores that count as occupied until this is dropped.
-struct Occupied<'a>(&'a Cores, usize);
-
-impl Cores {
-    /// So many idle cores.
-    pub fn new(count: usize) -> Cores {
-        Cores { count, occupied: Arc::default() }
-    }
-
-    /// Those that this process may use. A simulation has one.
-    pub fn of(env: &Env) -> Cores {
-        Cores::new(env.cores())
-    }
-
-    /// Counts the calling thread until the result is dropped. It never waits.
-    pub fn occupy(&self) -> impl Drop {
-        self.occupied.fetch_add(1, Relaxed);
-        Occupied(self, 1)
-    }
-
-    fn occupy_idle(&self) -> Occupied<'_> {
-        let idle = |occupied: usize| self.count.saturating_sub(occupied).min(THREADS_MAX - 1);
-        let (Ok(before) | Err(before)) =
-            self.occupied.fetch_update(Relaxed, Relaxed, |occupied| Some(occupied + idle(occupied)));
-        Occupied(self, idle(before))
-    }
-}
-
-impl Drop for Occupied<'_> {
-    fn drop(&mut self) {
-        self.0.occupied.fetch_sub(self.1, Relaxed);
-    }
-}
 
 /// Runs a join into what consumes its rows.
 pub fn run<'a>(
@@ -81,10 +38,10 @@ pub fn run<'a>(
 ) -> Rows<'a> {
     // An analysis charges all time to one operator at a time, and the labels of new blank nodes follow the order of their making.
     let is_possible = cx.options.cores.count > 1
-        && cx.site.is_local()
+        && cx.setup.site.is_local()
         && cx.options.wanted == Wanted::Result
         && !cx.options.repeatable
-        && cx.batch_rows == cx.full_rows();
+        && cx.setup.batch_rows == cx.full_rows();
     if !is_possible || !cx.optimizes(Optimization::IdleCores) {
         return consume(join.run(cx, bindings, needed));
     }
@@ -148,8 +105,9 @@ impl<'a> Shared<'a> {
         let state = lock(&self.state);
         let is_large = state.rows >= self.cx.full_rows() && !(state.is_exhausted && state.morsels.len() <= 1);
         drop(state);
-        let cores = (is_large && !options.limits.control.is_on_network()).then(|| options.cores.occupy_idle());
-        let Some(Occupied(_, threads @ 1..)) = cores else { return poll() };
+        let cores =
+            (is_large && !options.limits.resources.control.is_on_network()).then(|| options.cores.occupy_idle());
+        let Some(threads @ 1..) = cores.as_ref().map(|cores| cores.1) else { return poll() };
         lock(&self.state).is_in_shift = true;
         let end = options.env.now() + SHIFT;
         options.env.fork_join(threads, STACK_BYTES, &|| self.help(), || {
@@ -203,7 +161,7 @@ impl<'a> Shared<'a> {
             drop(state);
             return self.poll_morsel(number, rows, task);
         }
-        let morsels_max = if self.cx.memory.can_spare(0) {
+        let morsels_max = if self.cx.resources.memory.can_spare(0) {
             MORSELS_PER_THREAD * self.cx.options.cores.count.min(THREADS_MAX)
         } else {
             1
@@ -267,24 +225,5 @@ impl<'a> Shared<'a> {
         if is_awaited {
             self.changed.notify_all();
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_shift_gets_only_idle_cores_and_a_query_needs_none() {
-        let cores = Cores::new(4);
-        let _large = cores.occupy();
-        let shift = cores.occupy_idle();
-        assert_eq!(shift.1, 3);
-        let small = cores.occupy();
-        assert_eq!(cores.occupy_idle().1, 0);
-        drop(shift);
-        assert_eq!(cores.occupy_idle().1, 2);
-        drop(small);
-        assert_eq!(cores.occupy_idle().1, 3);
     }
 }

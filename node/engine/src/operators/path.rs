@@ -6,18 +6,20 @@
 //! fewer origins again, without returning the levels that it has returned before.
 
 use super::distinct::first_rows;
-use crate::QueryError;
-use crate::Result;
-use crate::batch::{Batch, Rows, Var};
-use crate::bits::Bits;
+use super::provided;
 use crate::context::Cx;
-use crate::cost::Cost;
-use crate::fragment::Printer;
-use crate::memory::Held;
-use crate::plan::{Edge, Path, Slot, Triple};
-use crate::provider::{self, RowProvider};
-use crate::table::{KeySet, Table};
-use crate::tuning::{PAIRS, WALKS_GROWTH};
+use crate::context::table::Table;
+use crate::limits::memory::Held;
+use crate::limits::tuning::{PAIRS, WALKS_GROWTH};
+use crate::plan::cost::Cost;
+use crate::plan::print::Printer;
+use crate::plan::provider::RowProvider;
+use crate::plan::{Edge, Path, Triple};
+use crate::rows::batch::{Batch, Rows, Var};
+use crate::rows::bits::Bits;
+use crate::rows::keys::KeySet;
+use crate::rows::slot::Slot;
+use crate::{QueryError, Result};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use beam_wire::env::Size;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -53,7 +55,7 @@ impl RowProvider for Path {
             let is_checked = self.may_be_empty && given[from] && !has_constant;
             let candidates = self.origins(cx, keys, given[from].then_some(from));
             let mut all_origins = first_rows(cx, candidates, self.carried(), self.carried());
-            let pairs_wanted = PAIRS.min(cx.memory.max.div_ceil(MEMORY_PER_PAIR));
+            let pairs_wanted = PAIRS.min(cx.resources.memory.max.div_ceil(MEMORY_PER_PAIR));
             let mut together = WALKS_GROWTH;
             while let Some(origins) = all_origins.try_next().await? {
                 let mut next = 0;
@@ -177,7 +179,7 @@ impl Path {
                     visited: BTreeMap::new(),
                     frontiers: BTreeMap::new(),
                     bytes: 0,
-                    held: cx.memory.hold("the nodes of a path"),
+                    held: cx.resources.memory.hold("the nodes of a path"),
                 };
                 if walk.run(cx, &out).await?.is_break() {
                     pending
@@ -218,7 +220,7 @@ fn join_facts<'a>(
 ) -> Rows<'a> {
     let Some(derived) = derived else { return triple.join(cx, batch, needed) };
     let on = &batch.vars() & &triple.vars();
-    provider::join(cx, derived, batch, &on, needed)
+    provided::join(cx, derived, batch, &on, needed)
 }
 
 /// Walks that are under way.
@@ -260,7 +262,8 @@ impl Walk<'_> {
     }
 
     fn has_too_many_pairs(&self, cx: Cx<'_>) -> bool {
-        2 * self.bytes > cx.memory.max / SHARED_ONE_IN || cx.sizes().is_reached(Size::PathPairBytes, self.bytes)
+        2 * self.bytes > cx.resources.memory.max / SHARED_ONE_IN
+            || cx.sizes().is_reached(Size::PathPairBytes, self.bytes)
     }
 
     /// Replaces the frontiers by those of the next level.

@@ -1,14 +1,15 @@
 //! Turns one key of ORDER BY into numbers: by the values in its ids if all have one, and otherwise by the texts of its distinct terms.
 
 use crate::Result;
-use crate::batch::{Batch, Var};
-use crate::bits::Bits;
+use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
-use crate::ids::UNBOUND;
-use crate::rewrite::Optimization;
-use crate::table::{Inserted, KeySet};
-use crate::terms::{Slices, borrow};
-use crate::values::order_keys;
+use crate::context::slices::Slices;
+use crate::rows::batch::{Batch, Var};
+use crate::rows::bits::Bits;
+use crate::rows::ids::UNBOUND;
+use crate::rows::keys::{Inserted, KeySet};
+use crate::rows::terms::borrow;
+use crate::rows::values::order_keys;
 use beam_functions::append_sort_key;
 use std::cmp::Ordering;
 
@@ -59,8 +60,8 @@ async fn by_texts(cx: Cx<'_>, distinct: &Batch, var: Var, by: By, wanted: usize)
     let vars = Bits::from_iter([var]);
     let (mut keys, mut ends) = (Vec::new(), vec![0]);
     let mut slices = Slices::new(distinct, if by == By::TermId { Bits::default() } else { vars });
-    let mut held = cx.memory.hold(SORTED_TERMS);
-    let can_divide = cx.scratch.is_some() && distinct.len > RUN_ROWS_MIN;
+    let mut held = cx.resources.memory.hold(SORTED_TERMS);
+    let can_divide = cx.resources.scratch.is_some() && distinct.len > RUN_ROWS_MIN;
     while let Some((slice, terms)) = slices.next(cx).await? {
         let before = keys.len();
         for id in slice.map(|row| distinct.cell(var, row)) {
@@ -74,8 +75,8 @@ async fn by_texts(cx: Cx<'_>, distinct: &Batch, var: Var, by: By, wanted: usize)
             }
             ends.push(keys.len());
         }
-        if can_divide && !cx.memory.can_attempt(before, keys.len() - before) {
-            return Err(cx.memory.exceeded(SORTED_TERMS));
+        if can_divide && !cx.resources.memory.can_attempt(before, keys.len() - before) {
+            return Err(cx.resources.memory.exceeded(SORTED_TERMS));
         }
         held.resize(keys.len())?;
     }

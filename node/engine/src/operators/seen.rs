@@ -2,9 +2,9 @@
 //!
 //! A hash table takes some 20 bytes for each value, and soon needs files. The bitmap for 75 million terms takes 9 MB.
 
-use crate::batch::{Batch, Var};
 use crate::context::Cx;
-use crate::ids::UNBOUND;
+use crate::rows::batch::{Batch, Var};
+use crate::rows::ids::UNBOUND;
 
 /// The bitmap is made in pages of so many ids, so that a few values take little memory.
 const PAGE_IDS: usize = 4096;
@@ -24,7 +24,7 @@ impl SeenIds {
     /// None at an api node, or if the view has too many ids.
     pub fn new(cx: Cx<'_>, var: Var) -> Option<SeenIds> {
         let bytes = cx.data.dictionary()?.ids() as usize / 8;
-        (bytes <= cx.memory.max / MEMORY_ONE_IN).then(|| SeenIds { var, pages: Vec::new(), page_count: 0 })
+        (bytes <= cx.resources.memory.max / MEMORY_ONE_IN).then(|| SeenIds { var, pages: Vec::new(), page_count: 0 })
     }
 
     pub fn bytes(&self) -> usize {

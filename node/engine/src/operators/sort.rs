@@ -2,18 +2,18 @@
 //!
 //! Rows are sorted key by key. For `ORDER BY ?age ?name LIMIT 3`, the distinct ages are read and ranked; names are read only for the rows
 //! that are tied on their age and within the limit. It holds the ids of all rows, but with a limit it drops the surplus whenever that has
-//! grown large. When it runs short of memory, it writes sorted runs to [files](crate::spill), and merges them.
+//! grown large. When it runs short of memory, it writes sorted runs to [files](crate::limits::spill), and merges them.
 //! A merge holds the texts of a few rows of each run, so many runs of long texts are merged in several passes.
 
 use super::ranks::{By, RUN_ROWS_MIN, SORTED_TERMS, ranks};
 use crate::Result;
-use crate::batch::{Batch, KEY, Rows, Var};
-use crate::bits::Bits;
 use crate::context::Cx;
-use crate::ids::UNBOUND;
+use crate::context::slices::Slices;
+use crate::context::spill::{Spilled, in_portions};
 use crate::plan::Sort;
-use crate::spill::{Spilled, in_portions};
-use crate::terms::Slices;
+use crate::rows::batch::{Batch, KEY, Rows, Var};
+use crate::rows::bits::Bits;
+use crate::rows::ids::UNBOUND;
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use futures::{StreamExt, TryStreamExt};
@@ -32,7 +32,7 @@ impl Sort {
         Box::pin(try_fn_stream(move |out| async move {
             let mut rows = Batch::default();
             let mut runs = Runs { files: Vec::new(), rows_max: usize::MAX, sorted_max: 0 };
-            let mut held = cx.memory.hold("the rows to sort");
+            let mut held = cx.resources.memory.hold("the rows to sort");
             while let Some(batch) = input.try_next().await? {
                 let batch = batch.keep(&vars);
                 // Each new column is as long as all rows so far.
@@ -93,7 +93,7 @@ impl Sort {
             return Ok(rows);
         }
         match self.first_by_one_key(cx, &rows).await {
-            Err(error) if error == cx.memory.exceeded(SORTED_TERMS) => Ok(rows),
+            Err(error) if error == cx.resources.memory.exceeded(SORTED_TERMS) => Ok(rows),
             first => first,
         }
     }
@@ -199,9 +199,9 @@ impl<'a> Runs<'a> {
         if rows.len > self.rows_max {
             return Ok(None);
         }
-        let can_divide = cx.scratch.is_some() && rows.len > RUN_ROWS_MIN;
+        let can_divide = cx.resources.scratch.is_some() && rows.len > RUN_ROWS_MIN;
         match sort.sorted(cx, rows, sort.limit).await {
-            Err(error) if can_divide && error == cx.memory.exceeded(SORTED_TERMS) => {
+            Err(error) if can_divide && error == cx.resources.memory.exceeded(SORTED_TERMS) => {
                 self.rows_max = rows.len / 2;
                 Ok(None)
             }

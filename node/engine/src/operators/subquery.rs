@@ -7,14 +7,16 @@
 
 use super::nested::join_with;
 use crate::Result;
-use crate::access::Access;
-use crate::batch::{Batch, Rows, later};
-use crate::bits::Bits;
-use crate::context::{Cx, lock};
-use crate::ids::{Id, UNBOUND};
-use crate::kept::{HashTable, Origin, Settled, SettledKey, TableKey};
-use crate::plan::{Role, Runs, Step, Subquery};
-use crate::table::{KeySet, Table};
+use crate::context::Cx;
+use crate::context::kept::{HashTable, Origin, Runs, Settled, SettledKey, TableKey};
+use crate::context::table::Table;
+use crate::limits::lock;
+use crate::plan::access::Access;
+use crate::plan::{Role, Step, Subquery};
+use crate::rows::batch::{Batch, Rows, later};
+use crate::rows::bits::Bits;
+use crate::rows::ids::{Id, UNBOUND};
+use crate::rows::keys::KeySet;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::sync::Arc;
 
@@ -32,18 +34,18 @@ impl Subquery {
         let vars = if self.pushable.is_empty() { step.mentions.clone() } else { &(&needed & &step.mentions) | &on };
 
         if !self.needs_keys(cx, &on) && !batch.is_unit() {
-            cx.work(cx.effort.renew()).await;
+            cx.work(cx.state.effort.renew()).await;
             // Without variables to push there is no other way than the table.
             let costs = (!self.pushable.is_empty()).then(|| self.table_costs(cx, &on, batch.len as f64));
             let key = TableKey { origin: Origin::Subquery(step.number), on: on.clone(), vars: vars.clone() };
             let all = || Ok(self.run(cx, step, Batch { is_sole, ..Batch::of(1) }, &on, &vars));
-            if costs.is_none_or(|costs| cx.kept.table_state(&key).pays(costs))
+            if costs.is_none_or(|costs| cx.state.kept.table_state(&key).pays(costs))
                 && let Some(table) = HashTable::get(cx, &key, costs.is_some(), all).await?
             {
                 cx.note_access(Access::HashTable);
                 return Ok(table.join(cx, batch, needed));
             }
-            cx.kept.spend(key, costs);
+            cx.state.kept.spend(key, costs);
         }
 
         let keys = Batch { is_sole, ..KeySet::new(&(&on & &self.pushable)).unseen(&batch) };
@@ -76,22 +78,24 @@ impl Subquery {
             key.bindings.push((*var, cx.ids.term_id(column[0])?));
         }
 
-        let known = lock(&cx.kept.settled).get(&key).map(|settled| settled.rows.clone());
+        let known = lock(&cx.state.kept.settled).get(&key).map(|settled| settled.rows.clone());
         let rows = match known {
             Some(rows) => rows,
             None => {
                 let settled = self.settle(cx, bindings, &step.mentions).await?;
                 // Of two threads that have run it, both use the rows of the first.
-                lock(&cx.kept.settled).entry(key).or_insert(settled).rows.clone()
+                lock(&cx.state.kept.settled).entry(key).or_insert(settled).rows.clone()
             }
         };
 
-        let starts = (0..rows.len).step_by(cx.batch_rows);
-        Ok(stream::iter(starts).map(move |start| Ok(rows.slice(start..rows.len.min(start + cx.batch_rows)))).boxed())
+        let starts = (0..rows.len).step_by(cx.setup.batch_rows);
+        Ok(stream::iter(starts)
+            .map(move |start| Ok(rows.slice(start..rows.len.min(start + cx.setup.batch_rows))))
+            .boxed())
     }
 
     async fn settle<'a>(&'a self, cx: Cx<'a>, bindings: Batch, vars: &Bits) -> Result<Settled> {
-        let mut held = cx.memory.hold("the rows of a sub-select");
+        let mut held = cx.resources.memory.hold("the rows of a sub-select");
         held.resize(SETTLED_BYTES)?;
         let mut all = Batch::default();
         // Without a key, this is the only run whose rows count.

@@ -4,21 +4,26 @@
 //! `?s :name ?name` and rows that bind ?s, the distinct values of ?s are read together, and each fact probes a hash table of the batch. It
 //! holds that table. If several graphs are merged, a view returns each triple once, and an api node holds those that it has returned.
 
+use super::fragment::Star;
 use super::gather::{in_parts, is_gathered, note_refusal};
 use super::nested::join_with;
 use crate::Result;
-use crate::access::{Access, Situation, TableState, choose_access};
-use crate::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
-use crate::bits::Bits;
-use crate::context::{Cx, lock};
-use crate::data::{FactPage, Facts, GraphSizes, Read};
-use crate::fragment::Star;
-use crate::ids::{Id, NumberedTerms};
-use crate::kept::{HashTable, Index, Origin, TableKey};
-use crate::plan::{Slot, Triple};
-use crate::release::Scan;
-use crate::table::{KeySet, Table};
-use crate::tuning::{KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT};
+use crate::context::Cx;
+use crate::context::kept::{HashTable, Index, Origin, TableKey, TableState};
+use crate::context::release::Scan;
+use crate::context::streams::coalesce;
+use crate::context::table::Table;
+use crate::data::statistics::GraphSizes;
+use crate::data::{FactPage, Facts, Read};
+use crate::limits::lock;
+use crate::limits::tuning::{KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT};
+use crate::plan::Triple;
+use crate::plan::access::{Access, Situation, choose_access};
+use crate::rows::batch::{Batch, Rows, Var, WEIGHT, later};
+use crate::rows::bits::Bits;
+use crate::rows::ids::{Id, NumberedTerms};
+use crate::rows::keys::KeySet;
+use crate::rows::slot::Slot;
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
@@ -34,7 +39,7 @@ const ITEM_FACTS_MIN: usize = 256;
 
 impl Triple {
     pub fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
-        let left_out = cx.centre.as_ref().filter(|centre| !centre.left_out.is_empty());
+        let left_out = cx.setup.centre.as_ref().filter(|centre| !centre.left_out.is_empty());
         let Some((centre, var)) = left_out.zip(self.centre().var()) else {
             return self.join_by_choice(cx, batch, needed, true);
         };
@@ -78,17 +83,21 @@ impl Triple {
             }
             let key = TableKey { origin: Origin::Triple(self.number), on, vars };
             let index_key = self.index_key(&bound).filter(|_| may_use_lists);
-            let mut prefetched = cx.traversed.join(self, &batch);
+            let mut prefetched = cx.state.traversed.join(self, &batch);
             // The table of an incoming pattern is made from its lists, so it cannot serve the keys that those leave.
-            let table =
-                if self.is_incoming && !may_use_lists { TableState::Unavailable } else { cx.kept.table_state(&key) };
-            let may_send = cx.site.sends_fragments() && prefetched.is_none() && !matches!(table, TableState::Built);
+            let table = if self.is_incoming && !may_use_lists {
+                TableState::Unavailable
+            } else {
+                cx.state.kept.table_state(&key)
+            };
+            let may_send =
+                cx.setup.site.sends_fragments() && prefetched.is_none() && !matches!(table, TableState::Built);
             let (sent, sent_work) = may_send.then(|| self.keys_to_send(cx, &batch, &key.on, true)).unzip();
             let mut situation = Situation {
                 sent_work,
                 is_prefetched: prefetched.is_some(),
                 is_gathered: is_gathered(cx, batch.len),
-                adjacency: index_key.map(|key| cx.kept.count_keys(key, batch.len)),
+                adjacency: index_key.map(|key| cx.state.kept.count_keys(key, batch.len)),
                 table,
                 ..Situation::of(cx, self, &bound, batch.len, &needed)
             };
@@ -102,14 +111,14 @@ impl Triple {
                         if let Some(index) = Index::get(cx, self, index_key)? {
                             break (access, self.join_lists(cx, index, batch, needed));
                         }
-                        let count = cx.kept.count_keys(index_key, 0);
+                        let count = cx.state.kept.count_keys(index_key, 0);
                         note_refusal(cx, count.keys);
                         situation.adjacency = Some(count);
                     }
                     access @ Access::PredicateScan => {
                         let index_key = index_key.expect("its keys are counted");
                         if let Some(index) = Index::scan(cx, self, index_key, &batch).await? {
-                            cx.kept.spend(key, situation.table_costs());
+                            cx.state.kept.spend(key, situation.table_costs());
                             break (access, self.join_lists(cx, index, batch, needed));
                         }
                         situation.adjacency = None;
@@ -131,7 +140,7 @@ impl Triple {
                         let input = Table::new(batch, &key.on);
                         let (access, matches) =
                             self.matches(cx, sent.unwrap_or_else(|| input.keys()), key.vars.clone())?;
-                        cx.kept.spend(key, situation.table_costs());
+                        cx.state.kept.spend(key, situation.table_costs());
                         break (access, join_with(cx, matches, input, needed));
                     }
                 }
@@ -177,7 +186,7 @@ impl Triple {
         let Some(object) = self.slots[2].var() else { return Ok(None) };
         let Some(key) = self.index_key(&Bits::from_iter([object])) else { return Ok(None) };
         // The scan that they replace would pass all facts.
-        cx.kept.count_keys(key, cx.statistics.all_facts.min(Id::MAX.into()) as usize);
+        cx.state.kept.count_keys(key, cx.setup.statistics.all_facts.min(Id::MAX.into()) as usize);
         let Some(index) = Index::get(cx, self, key)? else { return Ok(None) };
 
         let objects = index.keys();
@@ -193,7 +202,7 @@ impl Triple {
         if chosen == Access::Fragment
             && let Some(star) = Star::of(cx, self, &keys.vars())?
         {
-            if cx.reads_one_graph && keys.is_unit() && self.vars().meets(&vars) {
+            if cx.setup.reads_one_graph && keys.is_unit() && self.vars().meets(&vars) {
                 return Ok((chosen, self.whole_graph(cx, star, vars)));
             }
             return Ok((chosen, star.towards_objects(cx, &keys)?.scan(cx, keys, vars)));
@@ -251,7 +260,7 @@ impl Triple {
             let Some(facts) = cx.data.few_facts(pattern).await? else {
                 return Ok(fragment.scan(cx, Batch::of(1), vars));
             };
-            cx.facts.fetch_add(facts.len() as u64, Relaxed);
+            cx.state.facts.fetch_add(facts.len() as u64, Relaxed);
             let pages = Vec::from_iter(facts.chunks(cx.full_rows()).map(|facts| Ok(FactPage::of(facts.to_vec()))));
             Ok(self.rows_of(cx, stream::iter(pages).boxed(), vars))
         })
@@ -276,7 +285,7 @@ impl Triple {
 
     /// Adds the keys to the read set, however their facts are fetched.
     fn record(&self, cx: Cx<'_>, batch: &Batch) -> Result<()> {
-        let Some(reads) = &cx.reads else { return Ok(()) };
+        let Some(reads) = &cx.state.reads else { return Ok(()) };
         let read = self.read(cx, batch)?;
         let mut reads = lock(reads);
         for graph in read.graphs.patterns() {
@@ -297,7 +306,9 @@ impl Triple {
         graphs.dedup();
         let given = self.slots.map(|slot| slot.is_given(&batch.vars()));
         let graphs = match graphs.len() {
-            count @ 1.. if cx.site.is_local() && !given[0] || !cx.sizes().is_exceeded(Size::BoundGraphs, count) => {
+            count @ 1..
+                if cx.setup.site.is_local() && !given[0] || !cx.sizes().is_exceeded(Size::BoundGraphs, count) =>
+            {
                 let mut graphs = graphs.into_iter().map(|id| cx.ids.term_id(id)).collect::<Result<Vec<_>>>()?;
                 graphs.sort_unstable();
                 Graphs::Only(graphs.into_iter().filter(|graph| self.graphs.contains(graph)).collect())
@@ -334,13 +345,13 @@ fn weighted_graphs<'a>(cx: Cx<'a>, mut sizes: BoxStream<'a, Result<GraphSizes>>,
 /// The facts of a read. If it merges graphs, each triple comes once.
 fn pages<'a>(cx: Cx<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
     Box::pin(try_fn_stream(move |out| async move {
-        let may_repeat = read.is_merged && !cx.site.is_local();
-        let mut seen = may_repeat.then(|| NumberedTerms::new(cx.room.clone(), "the merged graphs"));
+        let may_repeat = read.is_merged && !cx.setup.site.is_local();
+        let mut seen = may_repeat.then(|| NumberedTerms::new(cx.resources.room.clone(), "the merged graphs"));
         let mut pages = cx.data.facts(cx.ids.key_terms(), read);
         while let Some(mut page) = pages.try_next().await? {
             let rows = page.numbered[0].len();
             assert!(page.numbered.iter().all(|column| column.len() == rows), "the columns of facts differ in length");
-            cx.facts.fetch_add(page.len() as u64, Relaxed);
+            cx.state.facts.fetch_add(page.len() as u64, Relaxed);
             cx.work(page.len().max(ITEM_FACTS_MIN) / 2).await;
 
             if let Some(seen) = &mut seen {

@@ -3,9 +3,8 @@
 
 #[cfg(test)]
 use super::Memory;
-use super::generate;
+use super::{Database, Table, generate, parse_query};
 use crate::Query;
-use crate::testing::{Database, Table, parse_query};
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, Values};
 use beam_wire::message::api::Shape;
@@ -520,7 +519,7 @@ fn joins_in_parts_give_the_results_of_the_oracle() {
 #[test]
 fn plans_without_optimizations_give_the_results_of_the_oracle() {
     let mut memory = Memory {
-        configure: Some(|options| options.disabled = crate::rewrite::Optimization::ALL.into()),
+        configure: Some(|options| options.disabled = crate::algebra::rewrite::Optimization::ALL.into()),
         ..Memory::default()
     };
     compare(&mut memory, 57..63, 3, |memory, [dataset, _], _| memory.replace(dataset));

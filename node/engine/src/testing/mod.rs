@@ -6,10 +6,9 @@ mod oracle;
 pub mod values;
 pub mod w3c;
 
-use super::source::{BATCH_MAX, Found, Source};
-use super::{DefaultGraph, Limits, Query, QueryError, Reads, STACK_BYTES, Text, Update, plan_update};
-use crate::Options;
+use crate::data::source::{BATCH_MAX, Found, Source};
 use crate::update::answer::{Answer, evaluate};
+use crate::{Limits, Options, Query, QueryError, Reads, STACK_BYTES, Text, Update, plan_update};
 use beam_rdf::convert::{from_quad, to_oxrdf, to_quad};
 use beam_wire::env::{Dns, DnsError, Env, Sizes, SrvAnswer, UdpSockets};
 use beam_wire::error::CallError;
@@ -69,7 +68,7 @@ impl Memory {
     }
 
     fn limits(&self) -> Limits {
-        Limits { default_graph: DefaultGraph { is_union: self.is_union, is_setting: false }, ..Limits::default() }
+        Limits::default().with_union(self.is_union)
     }
 }
 
@@ -171,7 +170,7 @@ pub fn answer_within(query: &Query, source: &dyn Source, limits: Limits) -> Resu
 pub(crate) async fn with_plan<T>(
     source: &Memory,
     query: &str,
-    site: Option<crate::site::Site>,
+    site: Option<crate::data::site::Site>,
     test: impl AsyncFnOnce(crate::context::Cx<'_>, crate::compile::Compiled) -> crate::Result<T>,
 ) -> crate::Result<T> {
     let query = parse_query(query, None)?;
@@ -181,9 +180,9 @@ pub(crate) async fn with_plan<T>(
         join_steps_max: Sizes::default().get(beam_wire::env::Size::JoinSteps),
         ..Options::new(&env(), Limits::default())
     };
-    let dataset = crate::dataset::Dataset::of(&query.algebra, &options.limits);
+    let dataset = crate::data::dataset::Dataset::of(&query.algebra, &options.limits);
     let mut cx = crate::context::Context::new(&data, options, dataset);
-    cx.site = site.unwrap_or(cx.site);
+    cx.setup.site = site.unwrap_or(cx.setup.site);
     let plan = crate::compile::compile(&mut cx, &query.algebra).await?;
     test(&cx, plan).await
 }

@@ -3,8 +3,8 @@
 //! The suites aren't part of the repository. `BEAM_W3C` names their folder, beside which `w3c-more` has further ones. A suite that is
 //! missing is skipped with a message; with `CI=true` the test fails.
 
+use super::{Database, parse_query, parse_update};
 use crate::QueryError;
-use crate::testing::{Database, parse_query, parse_update};
 use beam_wire::message::api::Shape;
 use oxrdf::dataset::CanonicalizationAlgorithm;
 use oxrdf::vocab::rdf;

@@ -10,7 +10,7 @@ const PREFIXES: &str =
 fn inferring(facts: &str) -> Memory {
     let text = format!("{PREFIXES} {facts} .");
     let mut memory = Memory::new(RdfParser::from_format(RdfFormat::Turtle).for_slice(&text).map(Result::unwrap));
-    memory.configure = Some(|options| options.limits.inference = Some(Ruleset::Owl));
+    memory.configure = Some(|options| options.limits.settings.inference = Some(Ruleset::Owl));
     memory
 }
 

@@ -2,8 +2,7 @@
 
 use crate::testing::{Database, Memory, answer, env, on_a_query_thread, parse_query, rows, run};
 use crate::update::answer::evaluate;
-use crate::{Limits, QueryError, Text, plan_update};
-use crate::{Options, Remote, execute};
+use crate::{Limits, Options, QueryError, Remote, Resources, Text, execute, plan_update};
 use beam_sparql::DEPTH_MAX;
 use beam_wire::env::Control;
 use beam_wire::message::query::Wanted;
@@ -181,7 +180,7 @@ fn long_steps_end_at_the_deadline_and_when_they_are_stopped() {
         let late = run(async { attempt(&text, Limits { deadline: Some(env().now()), ..Limits::default() }).await });
         assert_eq!(late, Err(QueryError::Deadline), "{text:.120}");
         let limits = Limits::default();
-        limits.control.stop();
+        limits.resources.control.stop();
         assert_eq!(run(attempt(&text, limits)), Err(QueryError::Stopped), "{text:.120}");
     }
 }
@@ -191,7 +190,8 @@ fn only_long_steps_leave_the_thread_that_serves_the_network() {
     let small = repeated("SELECT * { ?s :p ?o FILTER REGEX(STR(?o), '1') }", 0);
     for (text, moves) in long_steps().map(|text| (text, true)).into_iter().chain([(small, false)]) {
         let (control, shown) = (Control::default(), format!("{text:.120}"));
-        let limits = Limits { control: control.clone(), ..Limits::default() };
+        let limits =
+            Limits { resources: Resources { control: control.clone(), ..Resources::default() }, ..Limits::default() };
         let call = Box::pin(async move { attempt(&text, limits).await.map(|()| std::thread::current().id()) });
         let ended_on = run(control.supervise(&env(), call)).unwrap();
         assert_eq!(ended_on != std::thread::current().id(), moves, "{shown}");
@@ -205,7 +205,8 @@ fn a_call_that_is_dropped_stops_its_thread() {
         "ASK { BIND('a' AS ?x0) «BIND(CONCAT(?x№, ?x№) AS ?x①) » FILTER REGEX(?x№, 'a{0,5000}b|(a|aa){4000}c') }";
     let (text, control) = (repeated(text, 23), Control::default());
     let has_ended = Arc::new(std::sync::atomic::AtomicBool::new(false));
-    let limits = Limits { control: control.clone(), ..Limits::default() };
+    let limits =
+        Limits { resources: Resources { control: control.clone(), ..Resources::default() }, ..Limits::default() };
     let call = Box::pin({
         let has_ended = has_ended.clone();
         async move {

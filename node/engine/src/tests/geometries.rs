@@ -1,7 +1,7 @@
 //! The functions of GeoSPARQL in whole queries, without an index. `tests/tests/it/spatial/` compares those with an index.
 
 use crate::testing::{Memory, answer_within, parse_query, rows};
-use crate::{Limits, QueryError, UnusableValues};
+use crate::{Limits, QueryError, Resources, UnusableValues};
 use oxrdf::{GraphName, Literal, NamedNode, Quad, Term};
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -32,7 +32,15 @@ fn rows_within(query: &str, facts: &Memory, limits: Limits) -> Result<String, Qu
 /// The rows, and the number of values in the notice with its example.
 fn noticed(query: &str, facts: &Memory) -> (String, Option<(u64, String)>) {
     let unusable = UnusableValues::default();
-    let rows = rows_within(query, facts, Limits { unusable: Some(unusable.clone()), ..Limits::default() }).unwrap();
+    let rows = rows_within(
+        query,
+        facts,
+        Limits {
+            resources: Resources { unusable: Some(unusable.clone()), ..Resources::default() },
+            ..Limits::default()
+        },
+    )
+    .unwrap();
     (rows, unusable.notice().map(|notice| (notice.count, notice.example)))
 }
 

@@ -6,6 +6,5 @@ mod extremes;
 mod geometries;
 mod paths;
 mod rewrites;
-mod shapes;
 mod stories;
 mod values;

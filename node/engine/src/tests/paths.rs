@@ -1,7 +1,6 @@
 //! Tests of property paths and of the scope of GRAPH: their results, and how much is fetched for them.
 
-use crate::testing::{Memory, answer, answer_within, env, rows, run};
-use crate::testing::{parse_query, parse_update};
+use crate::testing::{Memory, answer, answer_within, env, parse_query, parse_update, rows, run};
 use crate::update::answer::Answer;
 use crate::{Limits, QueryError, plan_update};
 use beam_wire::Term;

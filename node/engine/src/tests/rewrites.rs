@@ -1,7 +1,7 @@
 //! Plays `rewrite/script`, in which the tag of each query names the rewrite that it shows.
 
 use super::stories::{PREFIX, ask, people, plan, short};
-use crate::rewrite::{Optimization, Rewrite};
+use crate::algebra::rewrite::{Optimization, Rewrite};
 use crate::testing::{env, parse_query, run};
 use crate::{Event, Limits, Options, Remote, execute};
 use beam_wire::message::query::Wanted;
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 #[test]
 fn the_script_shows_each_rewrite() {
     let mut script = Script::default();
-    goldenscript::run(&mut script, "src/rewrite/script").unwrap();
+    goldenscript::run(&mut script, "src/algebra/rewrite/script").unwrap();
     let required = Rewrite::ALL.iter().map(|rewrite| format!("{rewrite:?}"));
     // These need views. `tests/tests/plans/` shows the first three.
     let in_views = [

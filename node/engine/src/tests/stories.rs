@@ -2,14 +2,14 @@
 
 use crate::testing::{Memory, answer, answer_within, env, parse_query, parse_update, rows, run};
 use crate::update::answer::evaluate;
-use crate::{ChangedFacts, Changes, Found, Limits, QueryError, Source, plan_update};
-use crate::{Event, Options, Remote, execute};
+use crate::{
+    ChangedFacts, Changes, Event, Found, Limits, Options, QueryError, Remote, Resources, Source, execute, plan_update,
+};
 use beam_rdf::read::Quad;
 use beam_wire::command::{AccessPath, READS_MAX};
 use beam_wire::error::{CallError, Code};
 use beam_wire::fact::Pattern;
-use beam_wire::message::api::Effect;
-use beam_wire::message::api::QueryReply;
+use beam_wire::message::api::{Effect, QueryReply};
 use beam_wire::{Term, TermId};
 use futures::TryStreamExt;
 use futures::future::BoxFuture;
@@ -183,7 +183,7 @@ fn streamed(
     let data = Remote { source, facts_max: limits.facts_max, sizes: env().sizes().clone() };
     let directory = std::env::temp_dir().into();
     let scratch = room.map(|room| crate::ScratchSpace { directory, budget: beam_disk::budget::Budget::new(room) });
-    let options = Options::new(&env(), Limits { scratch, ..limits });
+    let options = Options::new(&env(), Limits { resources: Resources { scratch, ..limits.resources }, ..limits });
     let mut all = Vec::new();
     for event in run(execute(&query, &data, options).try_collect::<Vec<_>>())? {
         let Event::Rows(chunk) = event else { continue };

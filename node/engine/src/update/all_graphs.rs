@@ -5,42 +5,17 @@
 //! in the union needs no look-ups: its [map](super::FactMap) deletes each fact from the graph in which it was found.
 
 use super::Plan;
-use super::overlay::Planned;
-use crate::{BATCH_MAX, Result};
-use beam_sparql::algebra::{Name, Operation, Quads};
+use crate::Result;
+use crate::data::overlay::Planned;
+use crate::data::source::BATCH_MAX;
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::settings::RESERVED;
-use oxrdf::NamedNode;
 use std::collections::BTreeSet;
-
-/// The graph of such triples. An IRI has no space.
-const NAME: &str = "all graphs";
 
 /// The graph of the facts that such triples make. A template that names the union is refused, so no other fact has it.
 pub(super) fn id() -> TermId {
     RESERVED.union
-}
-
-/// Makes the triples that an operation deletes without a graph reach all graphs.
-pub fn delete_from_all_graphs(operation: &mut Operation) {
-    let deleted = match operation {
-        Operation::DeleteData(data) => data,
-        Operation::Modify(modify) => &mut modify.delete,
-        _ => return,
-    };
-    for quads in deleted.iter_mut().filter(|quads| quads.graph.is_none() && !quads.triples.is_empty()) {
-        quads.graph = Some(Name::Iri(NamedNode::new_unchecked(NAME)));
-    }
-}
-
-/// Whether triples are deleted from all graphs.
-pub fn is_in_all_graphs(quads: &Quads) -> bool {
-    quads.graph.as_ref().is_some_and(is_name)
-}
-
-pub(super) fn is_name(graph: &Name) -> bool {
-    matches!(graph, Name::Iri(iri) if iri.as_str() == NAME)
 }
 
 impl Plan<'_> {

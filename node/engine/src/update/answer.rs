@@ -1,6 +1,12 @@
 //! Whole results, for updates and tests.
 
-use crate::{Event, Options, Query, QueryError, Reads, Remote, Source, execute};
+use crate::QueryError;
+use crate::algebra::parse::Query;
+use crate::context::Options;
+use crate::data::remote::Remote;
+use crate::data::source::Source;
+use crate::limits::reads::Reads;
+use crate::run::output::{Event, execute};
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::{CallError, Term, codec};
 use futures::TryStreamExt;

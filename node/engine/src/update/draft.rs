@@ -5,9 +5,16 @@
 //!
 //! Queries read the [`Unwritten`] changes while later steps go on. A step copies the changes only if a query still holds them.
 
-use super::overlay::{Overlay, Planned};
-use super::{Changes, Large, Plan, Reads, StreamedMap, Written, within_deadline};
-use crate::{Held, Limits, Result, Rights, Source, Update};
+use super::{Changes, Large, Plan, StreamedMap, Written, within_deadline};
+use crate::Result;
+use crate::algebra::parse::Update;
+use crate::data::overlay::{Overlay, Planned};
+use crate::data::restricted::Restricted;
+use crate::data::source::Source;
+use crate::limits::Limits;
+use crate::limits::memory::Held;
+use crate::limits::reads::Reads;
+use crate::limits::rights::Rights;
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::graphs::only;
@@ -59,7 +66,7 @@ impl Draft {
         env: &'a Env,
     ) -> BoxFuture<'a, Result<Draft>> {
         Box::pin(async move {
-            let readable = &limits.rights.restrict(source);
+            let readable = &Restricted { source, rights: &limits.rights };
             let mut all_written = std::mem::take(&mut self.written);
             let only_inserts = matches!(step, Step::Update(update) if update.only_inserts());
             let mut other_reads = std::mem::take(&mut self.reads_of_inserts);
@@ -71,7 +78,7 @@ impl Draft {
                 match step {
                     Step::Update(update) => {
                         plan.memory.include(update.footprint.bytes);
-                        limits.record_settings(&mut plan.reads);
+                        limits.settings.record(&mut plan.reads);
                         plan.update(update).await
                     }
                     Step::Edits(edits) => plan.edit(edits).await,
@@ -190,9 +197,9 @@ impl Unwritten {
         deletes.is_empty() && inserts.is_empty() && clears.is_empty()
     }
 
-    /// The same changes, for a validation.
-    pub fn as_write(&self, limits: &Limits) -> Result<crate::Write> {
-        crate::Write::of_planned(&self.planned, limits)
+    /// The facts that are deleted and inserted, with their terms.
+    pub fn planned(&self) -> &Planned {
+        &self.planned
     }
 
     /// The facts of a stored version after these changes.

@@ -2,10 +2,11 @@
 //!
 //! Neighbouring edits of one kind are planned together, so deleting a thousand patterns takes one look-up.
 
-use super::overlay::{FACT_BYTES, Overlay, Planned};
 use super::{Change, FACT_STEPS, Plan, keep};
-use crate::dataset::includes;
-use crate::{BATCH_MAX, QueryError, Result, Source};
+use crate::data::overlay::{FACT_BYTES, Overlay, Planned};
+use crate::data::source::{BATCH_MAX, Source};
+use crate::limits::rights::includes;
+use crate::{QueryError, Result};
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::graphs::only;
 use beam_wire::message::open::{Edit, Graphs};

@@ -1,8 +1,11 @@
 //! How many facts an update changes. Inserting a fact that exists changes nothing, nor does deleting one that doesn't.
 
 use super::{Changes, Large};
-use crate::dataset::includes;
-use crate::{BATCH_MAX, Held, Limits, Memory, QueryError, Source};
+use crate::QueryError;
+use crate::data::source::{BATCH_MAX, Source};
+use crate::limits::Limits;
+use crate::limits::memory::{Held, Memory};
+use crate::limits::rights::includes;
 use beam_rdf::read::Quad;
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
@@ -38,7 +41,7 @@ impl ChangedFacts {
             None => (inserts.len(), deletes.len()),
         };
         let most = Effect { inserted: inserted as u64, deleted: deleted as u64, exact: false };
-        let mut held = Memory::new(limits.memory_bytes_max, limits.pool.clone()).hold("its changes");
+        let mut held = Memory::new(limits.memory_bytes_max, limits.resources.pool.clone()).hold("its changes");
         if inserted + deleted > CHECKED_MAX {
             return Ok(ChangedFacts { most, patterns: None, _held: held });
         }

@@ -3,10 +3,9 @@
 //! Each fact is mapped on its own, by the ids of its terms. So nothing is evaluated, no term is looked up, and the facts need not be
 //! in memory all at once.
 
-use super::all_graphs::{self, is_in_all_graphs};
 use super::template::constant;
-use crate::dataset::includes;
-use crate::rights::{Rights, single};
+use crate::algebra::parse::all_graphs::{is_all_graphs, is_in_all_graphs};
+use crate::limits::rights::{Rights, includes, single};
 use beam_sparql::algebra::{Modify, Name, Pattern as Where, Quads, TermPattern};
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use beam_wire::graphs::only;
@@ -55,7 +54,7 @@ impl FactMap {
         };
         let Where::Triples(triples) = inner else { return None };
         let [triple] = &triples[..] else { return None };
-        if triple.predicate.as_str() == crate::TEXT_QUERY {
+        if triple.predicate.as_str() == crate::algebra::rewrite::TEXT_QUERY {
             return None;
         }
         // Only a pattern that is matched in all graphs shows which graphs have a triple.
@@ -220,7 +219,7 @@ impl Variables<'_> {
         let mut places = Vec::new();
         for Quads { graph, triples } in template {
             let graph = match graph {
-                Some(name) if all_graphs::is_name(name) => Place::Graph,
+                Some(name) if is_all_graphs(name) => Place::Graph,
                 Some(name) if name.as_str() != DEFAULT_GRAPH => self.place(&name.clone().into(), terms)?,
                 _ => Place::Given(TermId::DEFAULT_GRAPH),
             };

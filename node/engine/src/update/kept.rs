@@ -4,10 +4,13 @@
 //! So it is in no read set, and of a large update it takes a sample.
 
 use super::all_graphs::in_graphs;
-use super::overlay::Planned;
 use super::{Changes, Draft, FactMap, Large, StreamedMap};
-use crate::dataset::includes;
-use crate::{BATCH_MAX, Result, Rights, Source, Update};
+use crate::Result;
+use crate::algebra::parse::Update;
+use crate::data::overlay::Planned;
+use crate::data::restricted::Restricted;
+use crate::data::source::{BATCH_MAX, Source};
+use crate::limits::rights::{Rights, includes};
 use beam_rdf::read::Quad;
 use beam_sparql::algebra::{Modify, Operation, Pattern as Where, Quads};
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
@@ -47,7 +50,7 @@ impl Update {
         source: &dyn Source,
         rights: &Rights,
     ) -> Result<Option<Term>> {
-        let source = rights.restrict(source);
+        let source = Restricted { source, rights };
         let changed = Changed::of(changes);
         let matched = self.operations.iter().filter_map(|operation| match operation {
             Operation::Modify(modify) => deleted_matches(modify),

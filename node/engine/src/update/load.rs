@@ -1,8 +1,9 @@
 //! LOAD. A document is read to its end before any of its facts becomes a change, so the log holds facts, and never a URL.
 
-use super::overlay::{FACT_BYTES, Planned};
 use super::{Change, FACT_STEPS, Plan, keep, named};
-use crate::{BATCH_MAX, QueryError, Result};
+use crate::data::overlay::{FACT_BYTES, Planned};
+use crate::data::source::BATCH_MAX;
+use crate::{QueryError, Result};
 use beam_rdf::read::Quad;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::settings::{CONTEXT, DEFAULT_GRAPH, RESERVED};

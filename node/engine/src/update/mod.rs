@@ -7,7 +7,7 @@
 //! Blank nodes of an INSERT template are new in every solution, those of INSERT DATA in every update;
 //! their labels are drawn here, before the log, so that every view stores the same.
 //!
-//! A WHERE reads the graphs that a query would ([`crate::dataset`]). Templates, CLEAR, ADD, COPY and MOVE mean the stored default graph,
+//! A WHERE reads the graphs that a query would ([`crate::data::dataset`]). Templates, CLEAR, ADD, COPY and MOVE mean the stored default graph,
 //! and "all graphs" leaves out the settings. A request may ask that deletes without a graph reach [all graphs](all_graphs) instead.
 //!
 //! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts; DROP equals CLEAR, and never fails.
@@ -23,27 +23,30 @@ mod effect;
 mod fact_map;
 mod kept;
 mod load;
-pub mod overlay;
-mod reads;
 mod streamed;
 mod template;
 
-pub use all_graphs::{delete_from_all_graphs, is_in_all_graphs};
 pub use draft::{Draft, Step, Unwritten};
 pub use edits::edit_reads;
 pub use effect::ChangedFacts;
 pub use kept::ChangesSoFar;
-pub(crate) use reads::PATHS_MAX;
-pub use reads::{Conflicts, Reads};
 pub use streamed::{Change, StreamedMap};
 
-use crate::dataset::{follows_inference, follows_union, includes};
-use crate::meter::Meter;
-use crate::parse::Footprint;
-use crate::rewrite::is_transfer;
-use crate::rewrite::relations::names_relation;
-use crate::rights::graph_name;
-use crate::{BATCH_MAX, Limits, Memory, Options, Query, QueryError, Source, Update};
+use crate::QueryError;
+use crate::algebra::choices::{follows_inference, follows_union};
+use crate::algebra::parse::all_graphs::{is_all_graphs, is_in_all_graphs};
+use crate::algebra::parse::{Footprint, Query, Update};
+use crate::algebra::rewrite::is_transfer;
+use crate::algebra::rewrite::relations::names_relation;
+use crate::context::Options;
+use crate::data::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
+use crate::data::restricted::Restricted;
+use crate::data::source::{BATCH_MAX, Source};
+use crate::limits::Limits;
+use crate::limits::memory::Memory;
+use crate::limits::meter::Meter;
+use crate::limits::reads::Reads;
+use crate::limits::rights::{graph_name, includes};
 use answer::{Answer, evaluate};
 use beam_rdf::read::Quad;
 use beam_sparql::algebra::{self, Form, Graphs, Modify, Operation, Quads};
@@ -55,7 +58,6 @@ use beam_wire::settings::{QuerySettings, RESERVED};
 use beam_wire::{Term, TermId};
 use fact_map::FactMap;
 use futures::future::BoxFuture;
-use overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
 use oxrdf::NamedNode;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -127,11 +129,11 @@ pub fn plan_update<'a>(
     env: &'a Env,
 ) -> BoxFuture<'a, Result<Changes, QueryError>> {
     Box::pin(async move {
-        let readable = &limits.rights.restrict(source);
+        let readable = &Restricted { source, rights: &limits.rights };
         let planning = async {
             let mut plan = Plan { unrestricted: source, ..Plan::new(readable, &limits, env) };
             plan.memory.include(update.footprint.bytes);
-            limits.record_settings(&mut plan.reads);
+            limits.settings.record(&mut plan.reads);
             plan.update(update).await?;
             plan.finish().await
         };
@@ -172,7 +174,7 @@ type Written = BTreeSet<In>;
 impl<'p> Plan<'p> {
     /// A plan without changes. `source` has only what the limits allow to read.
     fn new(source: &'p dyn Source, limits: &'p Limits, env: &'p Env) -> Plan<'p> {
-        let memory = Memory::new(limits.memory_bytes_max, limits.pool.clone());
+        let memory = Memory::new(limits.memory_bytes_max, limits.resources.pool.clone());
         let meter = Meter::new(limits, env, &memory, "its changes");
         let mut reads = Reads::default();
         reads.continue_with(&limits.rights, env.sizes());
@@ -225,10 +227,11 @@ impl<'p> Plan<'p> {
             }
             Operation::Modify(modify) => {
                 self.check_settings(modify).await?;
-                let compares = self.limits.compares_geometries() && names_relation(&modify.pattern);
-                let map = if compares { None } else { FactMap::of(modify, self.limits.default_graph.is_union) };
+                let compares = self.limits.settings.compares_geometries() && names_relation(&modify.pattern);
+                let map =
+                    if compares { None } else { FactMap::of(modify, self.limits.settings.default_graph.is_union) };
                 let is_of_stated =
-                    |map: &FactMap| !self.limits.infers() || is_transfer(modify) || map.clears().is_some();
+                    |map: &FactMap| !self.limits.settings.infers() || is_transfer(modify) || map.clears().is_some();
                 match map.filter(|(map, _)| map.is_within(&self.limits.rights) && is_of_stated(map)) {
                     Some((map, terms)) => {
                         terms.into_iter().try_for_each(|term| keep(&mut self.planned, &self.meter, term).map(drop))?;
@@ -260,16 +263,19 @@ impl<'p> Plan<'p> {
         let before = QuerySettings::of(&self.source.lookup(patterns.into(), BATCH_MAX).await?.facts);
         let now = QuerySettings::of(&overlay.lookup(patterns.into(), BATCH_MAX).await?.facts);
 
-        let setting =
-            if before.is_union != now.is_union && self.limits.default_graph.is_setting && follows_union(modify) {
-                "union-default-graph"
-            } else if before.ruleset != now.ruleset && self.limits.inference.is_some() && follows_inference(modify) {
-                "inference"
-            } else if before.has_spatial_relations != now.has_spatial_relations && names_relation(&modify.pattern) {
-                "spatial-relations"
-            } else {
-                return Ok(());
-            };
+        let setting = if before.is_union != now.is_union
+            && self.limits.settings.default_graph.is_setting
+            && follows_union(modify)
+        {
+            "union-default-graph"
+        } else if before.ruleset != now.ruleset && self.limits.settings.inference.is_some() && follows_inference(modify)
+        {
+            "inference"
+        } else if before.has_spatial_relations != now.has_spatial_relations && names_relation(&modify.pattern) {
+            "spatial-relations"
+        } else {
+            return Ok(());
+        };
         Err(QueryError::Invalid(format!(
             "the update changes the setting `{setting}`, and a later WHERE depends on it: \
              change the setting in an update of its own. Nothing was changed"
@@ -303,7 +309,7 @@ impl<'p> Plan<'p> {
         let mut facts = Vec::new();
         for Quads { graph, triples } in template {
             let graph = match graph {
-                Some(name) if all_graphs::is_name(name) => all_graphs::id(),
+                Some(name) if is_all_graphs(name) => all_graphs::id(),
                 Some(name) => {
                     let term = self.meter.transient(|meter| Row { columns, values, env, meter }.graph(name)).await?;
                     let Some(term) = term else { continue };
@@ -369,13 +375,15 @@ impl<'p> Plan<'p> {
         let query = Query {
             algebra,
             is_explicit: false,
-            calls_out: self.limits.web.is_some(),
+            calls_out: self.limits.resources.web.is_some(),
             hash: blake3::hash(&[]),
             footprint,
         };
         let overlay = Overlay::new(self.source, &self.planned);
-        let limits =
-            Limits { inference: self.limits.inference.filter(|_| !is_transfer(modify)), ..self.limits.clone() };
+        let mut limits = self.limits.clone();
+        if is_transfer(modify) {
+            limits.settings.inference = None;
+        }
         let options = Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, limits) };
         let Answer { rows, reads, .. } = evaluate(&query, &overlay, options).await?;
         self.reads = reads;
@@ -458,7 +466,7 @@ impl<'p> Plan<'p> {
     }
 
     async fn finish(mut self) -> Result<Changes, QueryError> {
-        let reads = self.reads.hashes_for(self.limits.conflicts);
+        let reads = self.reads.hashes_for(self.limits.settings.conflicts);
         self.planned.index = None;
         let facts = self.planned.deletes.len() + self.planned.inserts.len();
         let too_many = self.limits.entry_facts_max.is_some_and(|max| facts > max);

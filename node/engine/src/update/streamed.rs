@@ -11,10 +11,11 @@
 //! In `DELETE DATA { GRAPH :g { :a :p 1 } } ; ADD :g TO :h ; DELETE DATA { GRAPH :h { :b :p 2 } }`, the first rule
 //! keeps `:a` out of `:h`, and the second one `:b`.
 
-use super::overlay::{FACT_BYTES, Planned};
 use super::{FACT_STEPS, FactMap, Plan};
-use crate::dataset::includes;
-use crate::{BATCH_MAX, QueryError, Result};
+use crate::data::overlay::{FACT_BYTES, Planned};
+use crate::data::source::BATCH_MAX;
+use crate::limits::rights::includes;
+use crate::{QueryError, Result};
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use std::collections::BTreeSet;
 

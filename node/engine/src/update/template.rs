@@ -1,7 +1,7 @@
 //! Fills the templates of an update with the terms of a row.
 
 use crate::QueryError;
-use crate::meter::Meter;
+use crate::limits::meter::Meter;
 use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra::{Name, Quads, TermPattern, TriplePattern};
 use beam_wire::Term;
@@ -66,7 +66,7 @@ impl Row<'_> {
             }
             TermPattern::Blank(node) => {
                 self.pay(term.heap_bytes())?;
-                if let Some(label) = crate::bindings::stored_blank(node.as_str()) {
+                if let Some(label) = crate::algebra::bindings::stored_blank(node.as_str()) {
                     return Ok(Some(Term::Blank(label)));
                 }
                 let new = || Term::Blank(format!("b{:032x}", self.env.random_u128()));

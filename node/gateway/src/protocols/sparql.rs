@@ -15,7 +15,7 @@ use crate::protocols::{bindings, description, rdf4j, tags};
 use crate::rights::Right;
 use crate::share::{Permit, Work};
 use beam_client::{ClientError, Dataset, SETTINGS_GRAPH, Statement, TEXT_BYTES_MAX, TextTooLong};
-use beam_engine::{Dialect, Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
+use beam_engine::{Dialect, Limits, MEMORY_BYTES, QueryError, Request, Resources, Text, decode};
 use beam_wire::env::Control;
 use beam_wire::own::is_own_statement;
 use beam_wire::{Code, Term};
@@ -382,8 +382,7 @@ pub fn limits(exchange: &Exchange<'_>, control: Control) -> Limits {
     Limits {
         memory_bytes_max: allowed.memory_bytes.map_or(MEMORY_BYTES, |bytes| MEMORY_BYTES.min(bytes as usize)),
         deadline: Some(exchange.env().now() + allowed.timeout),
-        pool: exchange.gateway.budgets.texts.clone(),
-        control,
+        resources: Resources { pool: exchange.gateway.budgets.texts.clone(), control, ..Resources::default() },
         ..Limits::default()
     }
 }

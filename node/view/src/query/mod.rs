@@ -23,16 +23,16 @@ mod windows;
 pub use counts::Counts;
 pub use live_lists::LiveLists;
 pub use setting::LastRead;
-pub use statistics::Statistics;
+pub use statistics::Estimates;
 pub use windows::Naming;
 
 use crate::lookup::{LookupError, check_version};
 use crate::serve::service::ViewService;
 use crate::verdicts::WriteHistory;
 use beam_engine::{
-    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, GraphSizes, Id, IdSet, Ids, Indexed, Read, centres_of,
+    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, FactPage, GraphSizes, Id, IdRange, IdSet, Ids, Indexed,
+    Indexes, KeyTerms, ListScan, Property, Proposed, QueryError, Read, Statistics, ValueOrder, centres_of,
 };
-use beam_engine::{FactPage, IdRange, KeyTerms, ListScan, Property, Proposed, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
 use beam_store::{Frequent, Selection, Snapshot, StorageError, facts_at};
 use beam_wire::env::Control;
@@ -47,8 +47,7 @@ use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::BoxStream;
 use numbering::Numbering;
 use std::ops::ControlFlow;
-use std::sync::Arc;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 /// The number of graphs that a read of all graphs may leave out.
 const LEFT_OUT_MAX: usize = 3;
@@ -244,14 +243,12 @@ impl Data for ViewData {
         self.frequent().pairs().iter().copied().filter(is_asked).collect()
     }
 
-    fn indexed(&self, property: Property<'_>, keys: usize, control: &Control) -> Result<Option<Indexed>> {
-        self.checked(indexed::indexed(self, property, keys, control))
+    fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {
+        ready(self.checked(self.read_terms(wanted, found))).boxed()
     }
+}
 
-    fn scan_lists<'a>(&'a self, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
-        indexed::scan(self, property, keys)
-    }
-
+impl Statistics for ViewData {
     fn count<'a>(
         &'a self,
         ids: &'a Ids<'a>,
@@ -270,8 +267,28 @@ impl Data for ViewData {
         list::sizes(self, ids, graphs)
     }
 
-    fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {
-        ready(self.checked(self.read_terms(wanted, found))).boxed()
+    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {
+        let sample = |predicate| self.checked(self.service.statistics.objects(&self.snapshot, predicate));
+        ready(predicates.into_iter().map(sample).collect()).boxed()
+    }
+
+    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {
+        let estimate = |pattern| self.checked(self.service.statistics.estimate(&self.snapshot, pattern));
+        ready(patterns.iter().map(estimate).collect()).boxed()
+    }
+}
+
+impl Indexes for ViewData {
+    fn indexes(&self, _: bool) -> BoxFuture<'_, Result<Vec<IndexDefinition>>> {
+        ready(self.checked(self.index_definitions())).boxed()
+    }
+
+    fn indexed(&self, property: Property<'_>, keys: usize, control: &Control) -> Result<Option<Indexed>> {
+        self.checked(indexed::indexed(self, property, keys, control))
+    }
+
+    fn scan_lists<'a>(&'a self, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
+        indexed::scan(self, property, keys)
     }
 
     fn outermost_objects(
@@ -290,8 +307,8 @@ impl Data for ViewData {
         value_orders::all(self, predicate, hashes).boxed()
     }
 
-    fn indexes(&self, _: bool) -> BoxFuture<'_, Result<Vec<IndexDefinition>>> {
-        ready(self.checked(self.index_definitions())).boxed()
+    fn search_texts<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>>> {
+        Box::pin(async { Ok(vec![self.search_index(search).await?]) })
     }
 
     fn count_in_windows<'a>(
@@ -315,19 +332,5 @@ impl Data for ViewData {
             true => self.search_windows(predicate, windows, limit, Naming::Ids).boxed(),
             false => ready(Ok(Proposed::Unready)).boxed(),
         }
-    }
-
-    fn search_texts<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>>> {
-        Box::pin(async { Ok(vec![self.search_index(search).await?]) })
-    }
-
-    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {
-        let sample = |predicate| self.checked(self.service.statistics.objects(&self.snapshot, predicate));
-        ready(predicates.into_iter().map(sample).collect()).boxed()
-    }
-
-    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {
-        let estimate = |pattern| self.checked(self.service.statistics.estimate(&self.snapshot, pattern));
-        ready(patterns.iter().map(estimate).collect()).boxed()
     }
 }

@@ -20,7 +20,7 @@ const SAMPLED_PREDICATES_MAX: usize = 1024;
 
 /// What a view has found out. Clones share it.
 #[derive(Clone, Default)]
-pub struct Statistics(Arc<Mutex<Known>>);
+pub struct Estimates(Arc<Mutex<Known>>);
 
 /// A predicate in a database.
 type Predicate = (DatabaseId, TermId);
@@ -37,7 +37,7 @@ struct Known {
     objects: HashMap<Predicate, (u64, Arc<[TermId]>)>,
 }
 
-impl Statistics {
+impl Estimates {
     /// Of a pattern in all graphs, or of all facts of a named graph. Its subject is a predicate, and stands for all subjects that have
     /// it.
     pub fn estimate(&self, snapshot: &Snapshot, pattern: &Pattern) -> Result<Estimate, StorageError> {

@@ -8,12 +8,13 @@ use super::{crowding, inline};
 use crate::query::ViewData;
 use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Event, Options, ScratchSpace, execute_fragment};
-use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Task, UnusableValues};
+use beam_engine::{
+    Event, Limits, MEMORY_BYTES, Options, QueryError, Resources, Rights, ScratchSpace, UnusableValues, execute_fragment,
+};
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, in_database, request_text};
-use beam_wire::env::Control;
-use beam_wire::env::Size;
+use beam_shacl::Task;
+use beam_wire::env::{Control, Size};
 use beam_wire::message::Call;
 use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};
 use beam_wire::message::query::{Estimate, ResultChunk, ViewEstimate};
@@ -97,7 +98,8 @@ impl ViewService {
         self.wait_for(at, call.deadline).await?;
         let memory_bytes_max = asked.scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
         let (rights, unusable) = (Rights::of(&asked.scope)?, asked.notices.then(UnusableValues::default));
-        let limits = Limits { memory_bytes_max, rights, control, unusable: unusable.clone(), ..Limits::default() };
+        let resources = Resources { control, unusable: unusable.clone(), ..Resources::default() };
+        let limits = Limits { memory_bytes_max, rights, resources, ..Limits::default() };
         let (service, mut options) = (
             self.detached(),
             Options {
@@ -121,7 +123,7 @@ impl ViewService {
         let work = try_fn_stream(move |out| async move {
             parsing.as_mut().await;
             let task = parsing.as_mut().take_output().expect("it is done")?;
-            let data = ViewData::whole(service, at)?.controlled_by(options.limits.control.clone());
+            let data = ViewData::whole(service, at)?.controlled_by(options.limits.resources.control.clone());
             let choices = task.choices;
             let settings = choices.need_settings().then(|| data.settings()).transpose()?;
             options.limits = choices.apply(settings.unwrap_or_default(), options.limits);
@@ -184,7 +186,8 @@ impl ViewService {
         let FragmentRequest { at, range, fragment: ref piece, ref query, memory_bytes, .. } = request;
         self.guard.quarantine.check(query.fingerprint).await?;
         let limits = Limits { memory_bytes_max: memory_bytes as usize, ..Limits::default() };
-        let running = self.guard.running.begin(trace, query.clone(), Some(&piece.sparql), limits.control.clone());
+        let running =
+            self.guard.running.begin(trace, query.clone(), Some(&piece.sparql), limits.resources.control.clone());
         let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
         request.spaces().iter().try_for_each(|space| self.check_held(*space, &range))?;
         if !self.held.fits(&request) {
@@ -196,7 +199,7 @@ impl ViewService {
         let (service, options) = (self.clone(), self.options(limits, request.options.tenant.as_ref()));
         let work = Box::pin(try_fn_stream(move |out| async move {
             let data = ViewData::whole(service, at)?.only(request.spaces(), range, request.fragment.share);
-            let data = data.controlled_by(options.limits.control.clone());
+            let data = data.controlled_by(options.limits.resources.control.clone());
             let mut chunks = execute_fragment(&request, &data, options);
             while let Some(rows) = chunks.try_next().await? {
                 out.emit(rows).await;
@@ -279,7 +282,7 @@ impl ViewService {
     pub(super) fn options(&self, limits: Limits, tenant: Option<&Name>) -> Options {
         let scratch = ScratchSpace { directory: self.store.directory().into(), budget: self.store.budget().clone() };
         let pool = self.pool.charging(self.store.database(), tenant);
-        let limits = Limits { pool, scratch: Some(scratch), ..limits };
+        let limits = Limits { resources: Resources { pool, scratch: Some(scratch), ..limits.resources }, ..limits };
         Options { cores: self.cores.clone(), ..Options::new(&self.env, limits) }
     }
 

@@ -9,7 +9,7 @@ use crate::ViewOptions;
 use crate::bootstrap::shared_scan::SharedScan;
 use crate::error::ViewError;
 use crate::lookup::{LookupError, SharedState};
-use crate::query::{Counts, LiveLists, Statistics};
+use crate::query::{Counts, Estimates, LiveLists};
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
 use beam_engine::{Cores, Pool};
@@ -64,7 +64,7 @@ pub struct Parts {
     /// The cores that they share.
     pub cores: Cores,
     /// What queries are planned by.
-    pub statistics: Statistics,
+    pub statistics: Estimates,
     /// What queries have counted.
     pub counts: Counts,
     /// The adjacency lists that they share.
@@ -102,7 +102,7 @@ impl ViewService {
             scan,
             leases: Leases::default(),
             pool: options.pool.clone(),
-            statistics: Statistics::default(),
+            statistics: Estimates::default(),
             counts: Counts::default(),
             lists: LiveLists::default(),
             memos: Memos::default(),

@@ -5,7 +5,7 @@ use crate::ViewOptions;
 use crate::query::{Naming, ViewData};
 use crate::serve::service::ViewService;
 use crate::status::SharedStatus;
-use beam_engine::{Data, Dictionary, Proposed};
+use beam_engine::{Dictionary, Indexes, Proposed};
 use beam_geo::Bounds;
 use beam_store::{Group, IndexKind, Progress};
 use beam_wire::env::sim::SimDns;

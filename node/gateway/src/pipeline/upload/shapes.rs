@@ -4,7 +4,7 @@ use super::Findings;
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use beam_client::{Position, SHAPES_GRAPH, Term, Version};
-use beam_engine::{ShapesSummary, ShapesUsage};
+use beam_shacl::{ShapesSummary, Usage};
 
 /// Each warning about the shapes begins so.
 const OF_SHAPES: &str = "the shapes: ";
@@ -23,6 +23,6 @@ async fn summary(exchange: &Exchange<'_>, version: Version) -> Result<ShapesSumm
     let triples = client.graph(Some(&graph), Position::Exact(version)).await?.all().await?.triples;
 
     let env = exchange.env().clone();
-    let summary = exchange.env().blocking(move || ShapesSummary::of(&triples, ShapesUsage::Stored, &env)).await;
+    let summary = exchange.env().blocking(move || ShapesSummary::of(&triples, Usage::Stored, &env)).await;
     summary.map_err(|error| Problem::invalid(error.to_string()))
 }

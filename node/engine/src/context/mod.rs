@@ -1,0 +1,366 @@
+//! What all operators of a running query share.
+
+pub mod automaton;
+pub mod centre;
+pub mod changed_keys;
+pub mod count;
+pub mod effort;
+pub mod geometries;
+pub mod kept;
+pub mod look_up;
+pub mod measure;
+pub mod release;
+pub mod slices;
+pub mod spill;
+pub mod statistics;
+pub mod streams;
+pub mod table;
+pub mod traversed;
+pub mod values;
+pub mod vocabulary;
+
+use crate::Result;
+use crate::algebra::rewrite::Optimization;
+use crate::data::Data;
+use crate::data::dataset::Dataset;
+use crate::data::site::Site;
+use crate::data::source::Fragments;
+use crate::data::spool::Spool;
+use crate::limits::cores::Cores;
+use crate::limits::memory::{Held, Memory};
+use crate::limits::meter::Meter;
+use crate::limits::reads::Reads;
+use crate::limits::spill::Scratch;
+use crate::limits::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
+use crate::limits::{Limits, lock};
+use crate::rows::batch::{Batch, Var, WEIGHT};
+use crate::rows::bits::Bits;
+use crate::rows::ids::{Id, Ids, Room, UNBOUND};
+use crate::schema::Schema;
+use crate::schema::schemas::Schemas;
+use beam_wire::env::{Env, Size, Sizes};
+use beam_wire::message::query::Wanted;
+use beam_wire::{TermId, Version, codec};
+use centre::Centre;
+use effort::Effort;
+use kept::Kept;
+use measure::Measurements;
+use oxiri::Iri;
+use statistics::PatternStatistics;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+use traversed::Traversed;
+use vocabulary::VocabularyReader;
+
+/// A query lets other tasks run after it has handled this many rows.
+const PAUSE_ROWS: usize = 32_768;
+/// Any call of [`Context::work`] counts as so many more rows, so that a loop over empty batches pauses, too.
+const CALL_ROWS: usize = 32;
+/// The nanoseconds that count as one row.
+const ROW_STEPS: usize = 64;
+
+/// The batches that are on their way through the steps of a query count against its memory beyond this size, which only queries of
+/// hundreds of steps or variables reach.
+const BATCHES_FREE_BYTES: usize = 16 << 20;
+
+/// How a query is run.
+pub struct Options {
+    /// The clock.
+    pub env: Env,
+    /// What it may read and hold.
+    pub limits: Limits,
+    /// What it returns.
+    pub wanted: Wanted,
+    /// The labels of new blank nodes depend on it. Without one they are random.
+    pub version: Option<Version>,
+    /// The rows and their order must not depend on how the facts are stored.
+    pub repeatable: bool,
+    /// The read set that it adds to, in a transaction.
+    pub reads: Option<Reads>,
+    /// A join of more steps runs in parts, in the order of its text.
+    pub join_steps_max: usize,
+    /// The optimizations that are switched off, for tests and measurements.
+    pub disabled: Vec<Optimization>,
+    /// The cores of which it may use the idle ones.
+    pub cores: Cores,
+    /// In a view, the schemas that earlier queries have read. They count only with a version.
+    pub schemas: Option<Schemas>,
+}
+
+impl Options {
+    /// For a result in any order.
+    pub fn new(env: &Env, limits: Limits) -> Options {
+        Options {
+            env: env.clone(),
+            limits,
+            wanted: Wanted::Result,
+            version: None,
+            repeatable: false,
+            reads: None,
+
+            join_steps_max: env.sizes().get(Size::JoinSteps),
+            disabled: Vec::new(),
+            cores: Cores::default(),
+            schemas: None,
+        }
+    }
+}
+
+pub type Cx<'a> = &'a Context<'a>;
+
+/// What all operators of a running query share.
+pub struct Context<'a> {
+    /// The facts that it reads.
+    pub data: &'a dyn Data,
+    /// The numbers of its terms.
+    pub ids: Ids<'a>,
+    /// What its caller has asked for.
+    pub options: Options,
+    /// What is settled before its first row.
+    pub setup: Setup,
+    /// Its memory and its files.
+    pub resources: QueryResources,
+    /// What changes while it runs.
+    pub state: State,
+}
+
+/// What is settled before the first row of a query. The compiler completes it.
+pub struct Setup {
+    /// The graphs that it reads.
+    pub dataset: Dataset,
+    /// The facts of the shapes graph. None outside of a validation.
+    pub vocabulary: Option<VocabularyReader>,
+    /// The rows that a join passes on at a time.
+    pub batch_rows: usize,
+    /// See [`Query::hash`](crate::Query).
+    pub query_hash: [u8; 32],
+    pub(crate) site: Site,
+    /// At an api node, the number of partitions, if fragments may have a [centre](Centre). Otherwise it is 1.
+    pub(crate) partitions: usize,
+    /// In a view, the centre of a fragment with incoming patterns.
+    pub(crate) centre: Option<Centre>,
+    /// Whether this context runs a fragment for a caller who may read only some graphs.
+    pub(crate) is_confined_fragment: bool,
+    /// None without inference.
+    pub(crate) schema: Option<Arc<Schema>>,
+    pub(crate) statistics: PatternStatistics,
+    /// No row is returned before all are found.
+    pub(crate) reads_all: bool,
+    /// The query may end after its first rows.
+    pub(crate) has_limit: bool,
+    /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
+    pub(crate) reads_one_graph: bool,
+    /// The time of NOW, and the base of IRI.
+    pub(crate) now: Duration,
+    pub(crate) base: Option<Arc<Iri<String>>>,
+}
+
+/// The memory and the files of a query.
+pub struct QueryResources {
+    /// What counts against its limit.
+    pub memory: Arc<Memory>,
+    /// See [`Memory::for_shortcuts`].
+    pub(crate) shortcuts: Arc<Memory>,
+    /// The memory for the replies of views, once there are any.
+    reply_memory: OnceLock<Arc<Memory>>,
+    /// The size of the batches that its joins hold, and what of it counts.
+    batches: Mutex<(usize, Held)>,
+    /// The room for its rows on the disk.
+    pub(crate) scratch: Option<Scratch>,
+    /// The room for its terms.
+    pub(crate) room: Room,
+}
+
+/// What changes while a query runs.
+pub struct State {
+    /// The read set, in a transaction.
+    pub reads: Option<Mutex<Reads>>,
+    /// The number of facts that were read.
+    pub facts: AtomicU64,
+    pub(crate) kept: Kept,
+    pub(crate) traversed: Traversed,
+    pub(crate) measurements: Measurements,
+    /// What planning may still do for the current decision.
+    pub(crate) effort: Effort,
+    blank_prefix: OnceLock<String>,
+    /// How many blank nodes it has made.
+    pub(crate) blanks: AtomicU64,
+    /// How many hash tables have overflowed into files.
+    pub(crate) overflows: AtomicU64,
+    worked: AtomicUsize,
+}
+
+impl<'a> Context<'a> {
+    /// The context of a query that has not been compiled yet.
+    pub fn new(data: &'a dyn Data, mut options: Options, dataset: Dataset) -> Context<'a> {
+        let sizes = options.env.sizes();
+        if let Some(reads) = &mut options.reads {
+            reads.continue_with(&options.limits.rights, sizes);
+            options.limits.settings.record(reads);
+        }
+        let setup = Setup {
+            dataset,
+            vocabulary: None,
+            batch_rows: sizes.get(Size::BatchRows),
+            query_hash: [0; 32],
+            site: Site::of(data, options.reads.is_some()),
+            partitions: data.fragments().map_or(1, Fragments::centred_partitions),
+            centre: None,
+            is_confined_fragment: false,
+            schema: None,
+            statistics: PatternStatistics::default(),
+            reads_all: false,
+            has_limit: false,
+            reads_one_graph: false,
+            now: options.env.unix_time(),
+            base: None,
+        };
+
+        let room = Room::of(&options.limits, sizes);
+        let resources = QueryResources {
+            memory: room.memory.clone(),
+            shortcuts: room.memory.for_shortcuts(),
+            reply_memory: OnceLock::new(),
+            batches: Mutex::new((0, room.memory.hold("the rows between its steps"))),
+            scratch: Scratch::for_rows(&options.limits),
+            room: room.clone(),
+        };
+        let state = State {
+            reads: options.reads.take().map(Mutex::new),
+            facts: AtomicU64::new(0),
+            kept: Kept::default(),
+            traversed: Traversed::new(sizes, resources.shortcuts.hold("its adjacency lists")),
+            measurements: Measurements::default(),
+            effort: Effort::default(),
+            blank_prefix: OnceLock::new(),
+            blanks: AtomicU64::new(0),
+            overflows: AtomicU64::new(0),
+            worked: AtomicUsize::new(0),
+        };
+        Context { data, ids: Ids::new(data.dictionary(), room), options, setup, resources, state }
+    }
+
+    /// Prepares it for patterns that are compiled one by one, without statistics, and whose rows are all read.
+    pub fn run_without_statistics(&mut self) {
+        self.setup.reads_all = true;
+        self.setup.statistics.all_facts = f64::MAX;
+    }
+
+    /// A place for the replies to one request to views.
+    pub(crate) fn spool(&self) -> Spool {
+        let QueryResources { memory, reply_memory, room, .. } = &self.resources;
+        Spool::new(reply_memory.get_or_init(|| memory.for_buffer()).clone(), room.scratch.clone(), self.sizes().clone())
+    }
+
+    pub fn optimizes(&self, optimization: Optimization) -> bool {
+        !self.options.disabled.contains(&optimization)
+    }
+
+    /// Whether fragments may read the object space, and finish groups.
+    pub fn sends_centres(&self) -> bool {
+        self.setup.partitions > 1 && self.optimizes(Optimization::Partitioning)
+    }
+
+    /// Whether equal rows may become one row with a weight, if these variables are needed.
+    pub fn weighs(&self, needed: &Bits) -> bool {
+        needed.contains(WEIGHT) && self.optimizes(Optimization::Weights)
+    }
+
+    /// The sizes of its node.
+    pub fn sizes(&self) -> &Sizes {
+        self.options.env.sizes()
+    }
+
+    /// The rows to which a batch of few columns grows.
+    pub fn full_rows(&self) -> usize {
+        self.sizes().get(Size::BatchRows)
+    }
+
+    /// Sending so many rows takes less than a round trip.
+    pub fn few_rows(&self) -> f64 {
+        self.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64
+    }
+
+    /// Counts work, and pauses if that is due.
+    pub async fn work(&self, rows: usize) {
+        if self.state.worked.fetch_add(rows + CALL_ROWS, Relaxed) + rows >= PAUSE_ROWS {
+            self.state.worked.store(0, Relaxed);
+            let control = &self.options.limits.resources.control;
+            let facts = self.state.facts.load(Relaxed) as usize;
+            if control.is_on_network() && self.sizes().is_exceeded(Size::NetworkFacts, facts) {
+                control.leave_network().await;
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// As [`Context::work`], for work that a [`Meter`] has counted.
+    pub async fn work_steps(&self, steps: usize) {
+        self.work(steps / ROW_STEPS).await
+    }
+
+    /// A budget for work that cannot pause. `what` is the subject of "need more than".
+    pub fn meter(&self, what: &'static str) -> Meter<'_> {
+        Meter::new(&self.options.limits, &self.options.env, &self.resources.memory, what)
+    }
+
+    /// Counts a batch that a step holds, until the result is dropped.
+    pub fn hold_batch(&'a self, batch: &Batch) -> Result<HeldBatch<'a>> {
+        let held = HeldBatch { cx: self, bytes: batch.bytes() };
+        let resized = self.resize_batches(|bytes| bytes + held.bytes);
+        resized.map(|()| held)
+    }
+
+    fn resize_batches(&self, change: impl FnOnce(usize) -> usize) -> Result<()> {
+        let (bytes, held) = &mut *lock(&self.resources.batches);
+        let was_free = *bytes <= BATCHES_FREE_BYTES;
+        *bytes = change(*bytes);
+        if was_free && *bytes <= BATCHES_FREE_BYTES {
+            Ok(())
+        } else {
+            held.resize(bytes.saturating_sub(BATCHES_FREE_BYTES))
+        }
+    }
+
+    /// Whether a term is an IRI or a blank node. These are equal only to themselves.
+    pub fn is_node(&self, id: Id) -> Result<bool> {
+        self.ids.term_id(id).map(|term| term.is_iri() || term.is_blank())
+    }
+
+    /// The rows in which a variable has a term of some kind.
+    pub fn filter_by_kind(&self, batch: Batch, var: Var, is_kept: fn(&TermId) -> bool) -> Result<Batch> {
+        let ids = batch.column(var).into_owned();
+        let batch = batch.filter(|row| ids[row] != UNBOUND);
+        let terms = self.ids.term_ids(&batch.column(var))?;
+        Ok(batch.filter(|row| is_kept(&terms[row])))
+    }
+
+    /// What the labels of new blank nodes begin with.
+    pub fn blank_prefix(&self) -> &str {
+        self.state.blank_prefix.get_or_init(|| {
+            let seed =
+                self.options.version.map_or_else(|| self.options.env.random::<16>().into(), |at| codec::encode(&at));
+            format!("b{}", &blake3::keyed_hash(&self.setup.query_hash, &seed).to_hex()[..24])
+        })
+    }
+
+    /// Whether a term is, or contains, a blank node that the query has made.
+    pub fn has_new_blank(&self, id: Id) -> Result<bool> {
+        let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
+        Ok(self.state.blanks.load(Relaxed) > 0 && self.ids.kept(id)?.is_some_and(|text| has_it(&text)))
+    }
+}
+
+/// A batch that counts against the memory of its query.
+pub struct HeldBatch<'a> {
+    cx: Cx<'a>,
+    bytes: usize,
+}
+
+impl Drop for HeldBatch<'_> {
+    fn drop(&mut self) {
+        self.cx.resize_batches(|bytes| bytes - self.bytes).expect("less memory is always granted");
+    }
+}

@@ -1,0 +1,39 @@
+//! The values that the spatial functions of a request could not use, for the notice at the end of its answer.
+//!
+//! Values are counted, and not rows: how many rows reach a function depends on the plan, and a function runs once for equal values.
+
+use super::lock;
+use beam_functions::Unusable;
+use beam_wire::message::notice::{UNUSABLE_COUNT_MAX, UnusableGeometries};
+use foldhash::HashSet;
+use std::sync::{Arc, Mutex};
+
+/// What one request has met so far. Clones share that.
+#[derive(Clone, Debug, Default)]
+pub struct UnusableValues(Arc<Mutex<Met>>);
+
+#[derive(Debug, Default)]
+struct Met {
+    keys: HashSet<u64>,
+    /// The value with the least key, so that the example does not depend on the order of the rows.
+    example: Option<Unusable>,
+}
+
+impl UnusableValues {
+    pub(crate) fn note(&self, value: Unusable) {
+        let met = &mut *lock(&self.0);
+        if (met.keys.len() as u64) < UNUSABLE_COUNT_MAX {
+            met.keys.insert(value.key);
+        }
+        if met.example.as_ref().is_none_or(|example| value.key < example.key) {
+            met.example = Some(value);
+        }
+    }
+
+    /// None if all values could be used.
+    pub fn notice(&self) -> Option<UnusableGeometries> {
+        let met = lock(&self.0);
+        let example = met.example.as_ref()?.message.clone();
+        Some(UnusableGeometries { count: met.keys.len() as u64, example })
+    }
+}
