@@ -4,27 +4,41 @@
 //! SELECT ?name { ?person :knows/:name ?name FILTER(?person = :alice) } ORDER BY ?name LIMIT 3
 //! ```
 //!
-//! 1. **Text to algebra** ([`parse`]). [`Text::query`] has `beam-sparql` parse the text, and applies the [rewrites](rewrite) that the
-//!    standard demands: the path becomes two triple patterns. Before that, the terms of a request's [`bindings`] replace their variables.
-//!    The resulting [`Query`] does not depend on any data, so it can be cached.
+//! 1. **Text to algebra** ([`algebra`]). [`Text::query`] has `beam-sparql` parse the text, and applies the [rewrites](algebra::rewrite)
+//!    that the standard demands: the path becomes two triple patterns. Before that, the terms of a request's
+//!    [bindings](algebra::bindings) replace their variables. The resulting [`Query`] does not depend on any data, so it can be cached.
 //! 2. **Algebra to plan** ([`compile`]). [`execute`] numbers the variables and the constants, and builds a [`plan`]: a limit, above a
 //!    sort, above a join. The steps of the join are the two patterns, the filter, and a table with `:alice`, which an
-//!    [optimization](rewrite::Optimization) has added. They have no order yet.
-//! 3. **Plan to rows** ([`operators`]). The consumer pulls [batches](batch) through the plan. A batch has a column of [`ids`] for each
-//!    variable. For each batch, the join chooses its next step by [`cost`]: here the table, and then the patterns.
+//!    [`Optimization`] has added. They have no order yet.
+//! 3. **Plan to rows** ([`operators`]). The consumer pulls [batches](rows::batch) through the plan. A batch has a column of [ids](rows::ids)
+//!    for each variable. For each batch, the join chooses its next step by [cost](plan::cost): here the table, and then the patterns.
 //! 4. **Facts** come from [`Data`]. In a view these are its segments. In an api node it is [`Remote`], which asks the views: it looks up
-//!    keys, sends patterns with one subject as a [`fragment`], or fetches what is near a few nodes by a [`traversal`]. The
-//!    [`site`] says which ways exist, and [`access`] chooses one. Rows that are not facts come from a [`provider`].
-//! 5. **Rows to bytes** ([`output`]). [Terms](terms) are read as late as possible: for [expressions](expression), for sorting, and for
-//!    the rows that are returned. The caller gets [`Event`]s: a head, encoded rows, and a [`Summary`].
+//!    keys, sends patterns with one subject as a [fragment](operators::fragment), or fetches what is near a few nodes by a
+//!    [traversal](operators::traversal). The [site](data::site) says which ways exist, and [`plan::access`] chooses one.
+//! 5. **Rows to bytes** ([`run`]). Terms are read as late as possible: for expressions, for sorting, and for the rows that are returned.
+//!    The caller gets [`Event`]s: a head, encoded rows, and a [`Summary`].
 //!
 //! An [`update`] is parsed in the same way. [`plan_update`] runs its WHERE as a query, and returns the facts that it deletes and inserts,
 //! with the access paths that it has read. The engine writes nothing itself.
 //!
 //! A result is that of all facts of one version, or ends with an error. [`Limits`] bound the memory and the time of a query from its first
-//! token on; work that cannot pause is counted by a [`meter`]. The only clock is that of the `Env`. The engine opens no connections:
-//! [SERVICE](service) and LOAD go through a [`Web`]. [`search`] is `text:query`. [`inference`] expands patterns by the
-//! schema, and [`shacl`] validates with the same operators.
+//! token on. The only clock is that of the `Env`. The engine opens no connections: SERVICE and LOAD go through a [`Web`].
+//!
+//! Each directory is a floor, and uses only itself and those below it. From the top:
+//!
+//! | floor | has |
+//! | --- | --- |
+//! | [`update`] | the changes of an update |
+//! | [`run`] | the entries for queries, fragments and traversals |
+//! | [`compile`] | the compiler, which puts operators together |
+//! | [`operators`] | joins, groups and sorts; fragments, inference, searches and SERVICE |
+//! | [`plan`] | the plan, its costs and its expressions |
+//! | [`context`] | what the operators of one query share |
+//! | [`data`] | the doors to facts, statistics and indexes |
+//! | [`schema`] | axioms and rules |
+//! | [`rows`] | ids, batches and values |
+//! | [`algebra`] | parsing and rewriting |
+//! | [`limits`] | rights, memory, time and errors |
 
 mod algebra;
 mod compile;

@@ -1,11 +1,11 @@
 //! A small cluster in this process: a log node that is also the api node, and one view of each partition.
 
-use crate::PREFIX;
-use crate::canonical::Table;
 use anyhow::Result;
 use beam_client::{Builder, Client, ClientError, Position, QueryResult, Shape, Statement, Version};
 use beam_engine::STACK_BYTES;
+use beam_engine::testing::canonical::Table;
 use beam_engine::testing::convert;
+use beam_engine::testing::model::PREFIX;
 use beam_node::local::Local;
 use beam_node::local::LocalOptions;
 use beam_node::local::wan::{Lab, Wan};

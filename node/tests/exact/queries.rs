@@ -1,10 +1,10 @@
 //! Written queries about released ids, chance and EXISTS.
 
-use crate::canonical::sorted_lines;
 use crate::cluster::{Cluster, run};
-use crate::generate::ballast;
-use crate::model::distinct;
 use anyhow::Result;
+use beam_engine::testing::canonical::sorted_lines;
+use beam_engine::testing::generate::ballast;
+use beam_engine::testing::model::distinct;
 use beam_wire::env::{Size, Sizes};
 
 /// Runs a test with one partition and with three. Ids are released after every batch.

@@ -4,13 +4,13 @@
 //! The usual ones get their first facts as one segment, and the tiny ones as several. A query is asked at the latest
 //! version, at an exact one, with little memory, or in a transaction.
 
-use crate::PREFIX;
-use crate::canonical::{Table, difference, lines, sorted_lines};
 use crate::cluster::{Cluster, run, statement, table};
-use crate::generate::{Generator, ballast, iri};
-use crate::model::{Failure, Model};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{ClientError, Position, Revert, Scope, Shape, Term, Version};
+use beam_engine::testing::canonical::{Table, difference, lines, sorted_lines};
+use beam_engine::testing::generate::{Generator, ballast, iri};
+use beam_engine::testing::model::PREFIX;
+use beam_engine::testing::model::{Failure, Model};
 use beam_engine::testing::{Database, Memory};
 use beam_rdf::convert::from_quad;
 use beam_testbed::SIZES_OF_REQUESTS;
@@ -39,7 +39,7 @@ fn the_engine_alone_has_the_results_of_the_model() {
     let mut failures = 0;
     for seed in seeds(SEEDS) {
         let mut generator = Generator::new(seed);
-        let model = Model { quads: generator.facts(30, 5), is_union: false };
+        let model = Model { quads: generator.facts(30, 5), ..Model::default() };
         let mut engine = Memory::new(model.quads.clone());
         if seed % 3 == 2 {
             engine.configure = Some(|options| options.join_steps_max = 3);
@@ -130,7 +130,7 @@ impl<'t> Trial<'t> {
             0 => [generator.facts(110, 8), generator.facts(24, 20), generator.facts(6, 30)],
             _ => [ballast(330), generator.facts(80, 24), generator.facts(20, 30)],
         };
-        let mut model = Model { quads: Vec::new(), is_union: generator.chance.random_ratio(1, 3) };
+        let mut model = Model { is_union: generator.chance.random_ratio(1, 3), ..Model::default() };
         model.insert(portions.concat());
 
         let whole = [model.quads.clone()];

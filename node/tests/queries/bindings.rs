@@ -2,7 +2,8 @@
 
 use crate::cluster::{Cluster, PREFIXES, seed};
 use beam_client::{ClientError, GraphSet, Notice, Position, QueryResult, Scope, Shape, Statement, Term, UpdateReport};
-use beam_engine::testing::{self, Database, Memory, generate};
+use beam_engine::testing::generate::Generator;
+use beam_engine::testing::{self, Database, Memory};
 use beam_engine::{Limits, Text, parse_term, plan_update};
 use beam_wire::command::AccessPath;
 use beam_wire::{Code, TermId};
@@ -132,11 +133,17 @@ fn generated_queries_equal_their_substituted_texts(cluster: &mut Cluster, first_
     }
     load(cluster, &facts);
 
-    // Only `?d` is never in VALUES or after SELECT. A text with a term would lose what both sides of MINUS share.
-    let queries = (first_seed..).map(generate::query).filter(|query| query.contains("?d") && !query.contains("MINUS"));
+    // A text with a term would lose what both sides of MINUS share. No term can follow AS, and chance differs from run to run.
+    let unfit = ["MINUS", "AS ?d", "UUID", "BNODE", "SAMPLE", "COUNT(DISTINCT ?d"];
+    let is_fit = |query: &String| {
+        query.starts_with("SELECT") && query.contains("?d") && !unfit.iter().any(|word| query.contains(word))
+    };
+    let mut generator = Generator::new(first_seed);
+    let queries = std::iter::repeat_with(|| generator.query()).filter(is_fit);
     let mut answered = 0;
     for query in queries.take(GENERATED) {
-        let tells_twins_apart = ["STR(", "isIRI", "ORDER BY"].iter().any(|word| query.contains(word));
+        let tells_twins_apart =
+            ["STR(", "isIRI", "isBLANK", "ORDER BY", "MIN(", "MAX("].iter().any(|word| query.contains(word));
         let blank = (!tells_twins_apart).then_some(("_:twin", ":twin"));
         for (term, written) in [(":n1", ":n1"), ("1", "1")].into_iter().chain(blank) {
             let text = query.replace("BOUND(?d)", "true").replace("?d", written);

@@ -1,4 +1,4 @@
-//! Clusters give the results of the oracle.
+//! Clusters give the results of the model.
 
 use crate::cluster::{Cluster, sorted};
 use beam_client::{Position, Scope, Statement};
@@ -10,7 +10,7 @@ use oxrdf::{Dataset, GraphName, Quad};
 use std::collections::HashSet;
 
 #[test]
-fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
+fn clusters_give_the_results_of_the_model_also_at_old_versions() {
     // Eight rounds in a row have all written queries. One partition gets eight, and so do the other clusters together.
     let usual = [(1, 24..32), (2, 39..44), (5, 44..47)];
     for (partitions, rounds) in amount(usual, [(1, 24..36), (2, 36..44), (5, 44..48)]) {
@@ -105,7 +105,7 @@ fn the_pages_of_a_result_without_an_order_have_each_row_once() {
 }
 
 #[test]
-fn traversals_give_the_results_of_the_oracle_also_at_old_versions() {
+fn traversals_give_the_results_of_the_model_also_at_old_versions() {
     // Each node has few neighbours, except the hub, whose list is too long for a traversal.
     let graph = |step: usize| -> Dataset {
         let edge = |from: usize, predicate, to: usize| {

@@ -18,7 +18,7 @@ const REPEATED: [&str; 3] = [
 ];
 
 #[test]
-fn queries_between_small_writes_give_the_results_of_the_oracle_also_at_old_versions() {
+fn queries_between_small_writes_give_the_results_of_the_model_also_at_old_versions() {
     for (partitions, numbered_ids) in [(1, usize::MAX), (2, usize::MAX), (1, 150)] {
         let mut chance = StdRng::seed_from_u64(partitions as u64);
         let mut cluster = Cluster::with(partitions, None, Sizes::tiny().with(Size::NumberedIds, numbered_ids));

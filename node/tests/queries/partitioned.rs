@@ -1,15 +1,15 @@
-//! Work that finishes in the views has the results of the oracle, and sends little.
+//! Work that finishes in the views has the results of the model, and sends little.
 
 use crate::cluster::Cluster;
 use beam_client::Position;
 use beam_engine::testing::Database;
 use beam_engine::testing::differential::{difference, iri};
+use beam_engine::testing::generate::Generator;
 use beam_wire::Partitioning;
 use beam_wire::env::sim::amount;
 use beam_wire::env::{Size, Sizes};
 use oxrdf::{Dataset, GraphName, Literal, Quad, Term, Triple};
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeSet;
 
@@ -43,65 +43,13 @@ pub fn generated(chance: &mut StdRng) -> String {
 
 /// The same, with its patterns in place of `BODY` in a frame.
 fn generated_within(frame: &str, chance: &mut StdRng) -> String {
-    let firsts = [
-        "?c :p ?a",
-        "?a :p ?c",
-        "?a :q ?c",
-        "?a ?v ?c",
-        "?c ?v ?a",
-        "?a :n ?c",
-        "?a :t ?c",
-        "{ ?a :r ?c } UNION { ?c :q ?a }",
-    ];
-    let parts = [
-        "",
-        "",
-        "?b :q ?c",
-        "?c :q ?b",
-        "?c :n ?k",
-        "?c :r :n0",
-        "?c :r ?a",
-        "?a :r ?c",
-        "?a :n ?k",
-        "?c :p ?c",
-        "OPTIONAL { ?b :q ?c }",
-        "OPTIONAL { ?c :n ?k FILTER(?k > 2) }",
-        "MINUS { ?d :r ?c }",
-        "FILTER EXISTS { ?d :p ?c }",
-        "FILTER NOT EXISTS { ?c :q ?d }",
-        "?c :t ?t FILTER(CONTAINS(?t, '1'))",
-        "FILTER(STRENDS(STR(?a), '2'))",
-        "FILTER(?c IN (:n0, :n1, :n2, 0))",
-        "VALUES ?c { :n0 :n3 :n4 :n5 0 1 }",
-        "{ SELECT ?c (COUNT(*) AS ?k) { ?d :r ?c } GROUP BY ?c }",
-    ];
-    let forms = [
-        "SELECT * { BODY }",
-        "SELECT DISTINCT ?c ?a { BODY }",
-        "SELECT DISTINCT ?c { BODY } ORDER BY DESC(?c) LIMIT 3",
-        "SELECT (COUNT(*) AS ?x) (SUM(?k) AS ?y) { BODY }",
-        "SELECT ?c (COUNT(*) AS ?x) (MAX(?k) AS ?y) { BODY } GROUP BY ?c HAVING(COUNT(*) > 1)",
-        "SELECT ?c (COUNT(DISTINCT ?a) AS ?x) { BODY } GROUP BY ?c ORDER BY DESC(?x) STR(?c) LIMIT 3",
-        "SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c ORDER BY DESC(?x) ?c OFFSET 1 LIMIT 3",
-        "SELECT ?c ?a (COUNT(*) AS ?x) { BODY FILTER(isIRI(?a)) } GROUP BY ?c ?a ORDER BY DESC(?x) ?a ?c LIMIT 3",
-        "SELECT ?v (COUNT(DISTINCT ?c) AS ?x) (COUNT(?b) AS ?y) { BODY } GROUP BY ?v",
-        "SELECT (COUNT(DISTINCT ?c) AS ?x) (MIN(?k) AS ?y) (ROUND(100 * AVG(?k)) AS ?z) { BODY }",
-        "SELECT (COUNT(DISTINCT *) AS ?x) { BODY }",
-        "SELECT (COUNT(*) AS ?x) { SELECT DISTINCT ?c ?a { BODY } }",
-        "SELECT ?x (COUNT(*) AS ?y) { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } GROUP BY ?x",
-        "SELECT ?x (COUNT(*) AS ?y) { BODY BIND(CONCAT('a computed text, \\'', SUBSTR(STR(?c), 1, 21)) AS ?x) } GROUP BY ?x",
-        "SELECT ?c (STRLEN(GROUP_CONCAT(STR(?c); SEPARATOR='\\n')) AS ?x) (MIN(STR(?a)) AS ?y) { BODY } GROUP BY ?c",
-        "SELECT ?k (STRLEN(GROUP_CONCAT(DISTINCT STR(?a))) AS ?x) { BODY } GROUP BY ?k",
-        "SELECT * { ?e :q ?c { SELECT ?c (COUNT(*) AS ?x) { BODY } GROUP BY ?c } }",
-        "SELECT * { BODY . ?e :q ?a . ?e :n ?x }",
-    ];
-    let body = [&firsts[..], &parts, &parts].map(|choices| *choices.choose(chance).unwrap());
-    let body = Vec::from_iter(body.into_iter().filter(|part| !part.is_empty())).join(" . ");
-    forms.choose(chance).unwrap().replace("BODY", &frame.replace("BODY", &body))
+    let mut generator = Generator::new(chance.random());
+    let [form, body] = ["around", "star"].map(|symbol| generator.text(symbol));
+    form.replace("BODY", &frame.replace("BODY", &body))
 }
 
 #[test]
-fn queries_around_a_centre_give_the_results_of_the_oracle_also_with_frequent_objects() {
+fn queries_around_a_centre_give_the_results_of_the_model_also_with_frequent_objects() {
     let is_asked = |(number, _): &(usize, String)| number.is_multiple_of(amount(2, 1));
     for (partitions, skew) in [("2", 0.0), ("3", 0.5), ("5", 0.4), ("2+2", 0.4)] {
         let partitioning: Partitioning = partitions.parse().unwrap();

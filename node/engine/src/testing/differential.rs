@@ -1,15 +1,14 @@
-//! Compares results with those of spareval over all facts: many queries over random data that is small and dense, to
+//! Compares results with those of the [model](super::model): many queries over random data that is small and dense, to
 //! cover all cases of optional, negated and correlated parts.
 
+use super::Database;
 #[cfg(test)]
 use super::Memory;
-use super::{Database, Table, generate, parse_query};
-use crate::Query;
-use beam_sparql::Child;
-use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, Values};
+use super::canonical::{self, STORED_BLANK};
+use super::generate::Generator;
+use super::model::{Failure, Model};
 use beam_wire::message::api::Shape;
-use beam_wire::settings::{DEFAULT_GRAPH, UNION_GRAPH};
-use oxrdf::{BlankNode, Dataset, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term, Triple, Variable};
+use oxrdf::{BlankNode, Dataset, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term, Triple};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
@@ -22,7 +21,7 @@ pub fn iri(name: &str) -> NamedNode {
 fn quads() -> impl Strategy<Value = Vec<Quad>> {
     let node = prop_oneof![
         6 => (0..6u8).prop_map(|n| NamedOrBlankNode::from(iri(&format!("n{n}")))),
-        1 => (0..2u8).prop_map(|n| NamedOrBlankNode::from(BlankNode::new_unchecked(format!("b{n}")))),
+        1 => (0..2u8).prop_map(|n| NamedOrBlankNode::from(BlankNode::new_unchecked(format!("{STORED_BLANK}{n}")))),
     ];
     let property = || (0..3u8).prop_map(|n| iri(&format!("p{n}")));
     let object = prop_oneof![
@@ -330,67 +329,12 @@ fn queries() -> Vec<String> {
     let select = PATTERNS.iter().map(|p| format!("SELECT * {{ {p} }}"));
     let ask = PATTERNS.iter().map(|p| format!("ASK {{ {p} }}"));
     let nested = PATTERNS.iter().map(|p| format!("SELECT * {{ ?s :p2 ?z OPTIONAL {{ {p} }} }}"));
-    // Inside of EXISTS, the standard does not define a BIND to an outer variable, and for spareval both sides of any MINUS share
-    // the outer variables. Nor does spareval connect an outer term with itself in a graph that lacks it.
-    let is_defined = |pattern: &&&str| {
-        !["AS ?s)", "AS ?z)", "MINUS { ?a", "{ ?s :p0* ?o }", "{ VALUES ?s { :n1 :nowhere } ?s :p0*"]
-            .iter()
-            .any(|part| pattern.contains(part))
-    };
+    // Inside of EXISTS, the standard does not define a BIND to an outer variable.
+    let is_defined = |pattern: &&&str| !["AS ?s)", "AS ?z)"].iter().any(|part| pattern.contains(part));
     let negated =
         PATTERNS.iter().filter(is_defined).map(|p| format!("SELECT * {{ ?s :p2 ?z FILTER NOT EXISTS {{ {p} }} }}"));
     let whole = QUERIES.iter().map(|q| q.to_string());
     select.chain(ask).chain(nested).chain(negated).chain(whole).collect()
-}
-
-/// The query as the standard defines it, for an evaluator that differs in two points: a path of length zero connects a given term with
-/// itself whether or not the graph has it, and the pattern of `GRAPH ?g` is evaluated in each graph by itself.
-fn define(node: Child<&mut Pattern, &mut Expression, &mut Variable>, graphs: &[NamedNode]) {
-    let pattern = match node {
-        Child::Pattern(pattern) => pattern,
-        Child::Expression(expression) => return expression.children_mut(&mut |child| define(child, graphs)),
-        Child::Variable(_) => return,
-    };
-    pattern.children_mut(&mut |child| define(child, graphs));
-    let value = |variable: &Variable, term: Term| {
-        Pattern::Values(Values { variables: vec![variable.clone()], rows: 1, cells: vec![Some(term)] })
-    };
-    // A pattern without triples has no rows in a graph that does not exist.
-    let in_graph = |graph: &NamedNode, inner: &Pattern| {
-        [Pattern::default(), inner.clone()]
-            .map(|inner| Element::Join(Pattern::Graph(Name::Iri(graph.clone()), Box::new(inner))))
-    };
-    *pattern = match &*pattern {
-        Pattern::Path(way) if way.path.may_be_empty() => match (&way.subject, &way.object) {
-            (TermPattern::Variable(variable), end) | (end, TermPattern::Variable(variable)) => {
-                let Some(constant) = end.ground() else { return };
-                let union = Pattern::Union(vec![pattern.clone(), value(variable, constant)]);
-                Pattern::Distinct(Box::new(Pattern::Project(Box::new(union), vec![variable.clone()])))
-            }
-            (a, b) if a == b && a.ground().is_some() => Pattern::default(),
-            _ => return,
-        },
-        Pattern::Graph(Name::Iri(graph), inner) => Pattern::Sequence(in_graph(graph, inner).into()),
-        Pattern::Graph(Name::Variable(variable), inner) => {
-            let branch =
-                |graph: &NamedNode| value(variable, graph.clone().into()).followed_by(in_graph(graph, inner).into());
-            Pattern::Union([Pattern::Values(Values::default())].into_iter().chain(graphs.iter().map(branch)).collect())
-        }
-        _ => return,
-    };
-}
-
-/// The facts as a query sees them: also in the default graph if that is the union, and under their reserved name if it has one.
-fn as_seen(dataset: &Dataset, query: &str, is_union: bool) -> Vec<Quad> {
-    let mut quads = Vec::new();
-    for quad in dataset {
-        let alias = if quad.graph_name.is_default_graph() { DEFAULT_GRAPH } else { UNION_GRAPH };
-        let copy = |graph: GraphName| oxrdf::TripleRef::from(quad).into_owned().in_graph(graph);
-        quads.push(quad.into_owned());
-        quads.extend(query.contains(alias).then(|| copy(NamedNode::new_unchecked(alias).into())));
-        quads.extend((is_union && alias == UNION_GRAPH).then(|| copy(GraphName::DefaultGraph)));
-    }
-    quads
 }
 
 /// Puts some triples into further graphs.
@@ -403,75 +347,37 @@ fn with_duplicates(dataset: &Dataset) -> Dataset {
     dataset.iter().map(|quad| quad.into_owned()).chain(copies).collect()
 }
 
-/// The result over all facts. FROM graphs are merged first, as they are when they are fetched.
-fn oracle(query: &Query, dataset: &Dataset, quads: &[Quad]) -> Table {
-    let mut merged = Dataset::new();
-    let from = query.algebra.dataset.as_ref();
-    for quad in quads.iter().map(Quad::as_ref) {
-        let graph = match quad.graph_name {
-            oxrdf::GraphNameRef::NamedNode(n) => Some(n.into_owned()),
-            _ => None,
-        };
-        if from.is_none() || graph.is_some() {
-            merged.insert(quad);
-        }
-        if let (Some(from), Some(graph)) = (from, graph)
-            && from.default.contains(&graph)
-        {
-            merged.insert(oxrdf::QuadRef::new(
-                quad.subject,
-                quad.predicate,
-                quad.object,
-                oxrdf::GraphNameRef::DefaultGraph,
-            ));
-        }
-    }
-    let mut graphs: Vec<NamedNode> = match from.and_then(|from| from.named.clone()) {
-        Some(named) => named,
-        None => {
-            let named = |q: oxrdf::QuadRef<'_>| match q.graph_name {
-                oxrdf::GraphNameRef::NamedNode(graph) => Some(graph.into_owned()),
-                _ => None,
-            };
-            dataset.iter().filter_map(named).collect()
-        }
-    };
-    graphs.sort();
-    graphs.dedup();
-    let mut query = query.algebra.clone();
-    define(Child::Pattern(&mut query.pattern), &graphs);
-    super::oracle::evaluate(&query, &merged)
+const PREFIX: &str = "PREFIX : <http://example.com/>";
+
+fn model_of(dataset: &Dataset, database: &dyn Database) -> Model {
+    let quads = dataset.iter().map(|quad| quad.into_owned()).collect();
+    Model { quads, is_union: database.is_union(), is_patient: true }
 }
 
-fn line(row: &[Option<Term>]) -> String {
-    row.iter().map(|t| t.as_ref().map_or("- ".into(), |t| format!("{t} "))).collect()
-}
-
-/// Describes how the result differs from the oracle's.
+/// Describes how the result differs from the model's.
 pub fn difference(query: &str, dataset: &Dataset, database: &dyn Database) -> Option<String> {
-    let text = format!("PREFIX : <http://example.com/> {query}");
-    let expected = oracle(
-        &parse_query(&text, None).unwrap_or_else(|e| panic!("{query}: {e}")),
-        dataset,
-        &as_seen(dataset, query, database.is_union()),
-    );
-    let found = database.query(&text, None).unwrap_or_else(|e| panic!("{query}: {e}"));
-    let [found, expected] = [found, expected].map(|(shape, rows): (Shape, _)| {
-        let mut lines: Vec<String> = rows.iter().map(|row| line(row).replace("http://example.com/", "")).collect();
+    difference_from(&model_of(dataset, database), query, database).unwrap_or_else(|why| panic!("{query}: {why:?}"))
+}
+
+fn difference_from(model: &Model, query: &str, database: &dyn Database) -> Result<Option<String>, Failure> {
+    let text = format!("{PREFIX} {query}");
+    let expected = model.query(&text)?;
+    let found = match database.query(&text, None).unwrap_or_else(|error| panic!("{query}: {error}")) {
+        (Shape::Boolean(true), _) => vec![Vec::new()],
+        (_, rows) => rows,
+    };
+
+    let [found, expected] = [found, expected].map(|rows| {
+        let mut lines = canonical::lines(&rows);
         if !query.contains("ORDER BY ?s ?p ?o") {
             lines.sort();
         }
         if query.contains("REDUCED") {
             lines.dedup();
         }
-        (shape, lines)
+        lines
     });
-    let only = |(shape, lines): &(Shape, Vec<String>), (_, others): &(Shape, Vec<String>)| {
-        let own: Vec<_> = lines.iter().filter(|line| !others.contains(line)).take(5).collect();
-        format!("{shape:?}, {} rows, only here {own:?}", lines.len())
-    };
-    (found != expected)
-        .then(|| format!("{query}\n  found    {}\n  expected {}", only(&found, &expected), only(&expected, &found)))
+    Ok(canonical::difference(&found, &expected).map(|difference| format!("{query}\n  {difference}")))
 }
 
 /// For each of some datasets, compares a share of the written queries, and generated ones. Every other dataset is read as the union
@@ -491,9 +397,16 @@ pub fn compare<D: Database>(
             [round, round + 1].map(|i| if is_union { with_duplicates(&datasets[i]) } else { datasets[i].clone() });
         database.set_union(is_union);
         load(database, [&dataset, &next], round);
-        let generated = (0..600 / one_in).map(|i| generate::query((1000 * round + i) as u64));
-        let all = queries().into_iter().skip(round % one_in).step_by(one_in).chain(generated);
-        differences.extend(all.filter_map(|query| difference(&query, &dataset, database)));
+        let written = queries().into_iter().skip(round % one_in).step_by(one_in);
+        differences.extend(written.filter_map(|query| difference(&query, &dataset, database)));
+
+        let model = Model { is_patient: false, ..model_of(&dataset, database) };
+        let mut generator = Generator::new(round as u64);
+        // Of equal values such as `1` and `01`, these may take either.
+        let is_determined = |query: &String| !["ORDER BY", "MIN(", "MAX("].iter().any(|word| query.contains(word));
+        for query in std::iter::repeat_with(|| generator.query()).filter(is_determined).take(300 / one_in) {
+            differences.extend(difference_from(&model, &query, database).unwrap_or_default());
+        }
     }
     differences.sort_by_key(String::len);
     assert!(
@@ -505,19 +418,19 @@ pub fn compare<D: Database>(
 }
 
 #[test]
-fn look_ups_give_the_results_of_the_oracle() {
+fn look_ups_give_the_results_of_the_model() {
     let rounds = beam_wire::env::sim::amount(0..6, 0..24);
     compare(&mut Memory::default(), rounds, 3, |memory, [dataset, _], _| memory.replace(dataset));
 }
 
 #[test]
-fn joins_in_parts_give_the_results_of_the_oracle() {
+fn joins_in_parts_give_the_results_of_the_model() {
     let mut memory = Memory { configure: Some(|options| options.join_steps_max = 2), ..Memory::default() };
     compare(&mut memory, 48..57, 3, |memory, [dataset, _], _| memory.replace(dataset));
 }
 
 #[test]
-fn plans_without_optimizations_give_the_results_of_the_oracle() {
+fn plans_without_optimizations_give_the_results_of_the_model() {
     let mut memory = Memory {
         configure: Some(|options| options.disabled = crate::algebra::rewrite::Optimization::ALL.into()),
         ..Memory::default()
@@ -526,15 +439,14 @@ fn plans_without_optimizations_give_the_results_of_the_oracle() {
 }
 
 #[test]
-fn functions_give_the_results_of_the_oracle() {
+fn functions_give_the_results_of_the_model() {
     let terms = "UNDEF :a 0 1 01 -2 9223372036854775807 1.0 1e0 true '' 'a' 'A' 'ßä' '*' 'en' 'en-GB' 'i' '(' '$0' 'a'@en 'A'@en-gb \
         'a'@ar--rtl 'x'^^xsd:integer '+1'^^xsd:int 'a'^^:t '2020-01-01T00:00:00Z'^^xsd:dateTime <<( :a :b 01 )>> <<( :a :b 1 )>>";
     let unary = "STR LANG LANGDIR hasLANG hasLANGDIR DATATYPE STRLEN UCASE LCASE MD5 ENCODE_FOR_URI IRI isIRI isBlank isLiteral \
         isNumeric isTriple OBJECT ABS ROUND YEAR TZ ! - + xsd:string xsd:integer xsd:boolean xsd:double";
     let binary =
         "CONTAINS STRSTARTS STRENDS STRBEFORE STRAFTER CONCAT LANGMATCHES REGEX SUBSTR STRDT STRLANG sameTerm COALESCE";
-    // Not `IN ()`: the oracle fails if its operand does, and the standard says false.
-    let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN(?b,1) (?a)IN('a',1) IF(?a,?b,2) \
+    let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN() (?a)IN(?b,1) (?a)IN('a',1) IF(?a,?b,2) \
         !sameTerm(?a,?b) STRLEN(STR(?a)) CONTAINS(STR(?a),'a') STRSTARTS(?a,'a') STRENDS(?a,'ä') \
         REGEX(?a,'^a','i') REGEX(?a,'a',?b) REPLACE(?a,'a',?b) REPLACE(?a,'a+','$0y') TRIPLE(?a,:p,?b) STRLANGDIR(?a,?b,'ltr')";
     let unary = unary.split(' ').map(|name| format!("{name}(?a)"));

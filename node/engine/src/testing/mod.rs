@@ -1,8 +1,10 @@
 //! For tests: a source in memory, which also checks how it is called, and the suites that run on any [`Database`].
 
+pub mod canonical;
 pub mod differential;
 pub mod generate;
-mod oracle;
+pub mod grammar;
+pub mod model;
 pub mod values;
 pub mod w3c;
 

@@ -1,7 +1,8 @@
 //! Kernels, ranges and hashes of values agree with `beam-functions` on all pairs of some awkward terms.
 
 use crate::plan::Node;
-use crate::testing::values::{PREFIXES, compare, dataset, plain, terms};
+use crate::testing::grammar::terms;
+use crate::testing::values::{PREFIXES, compare, dataset, plain};
 use crate::testing::{Database, Memory, run, with_plan};
 use beam_rdf::convert::from_oxrdf;
 use beam_wire::TermId;

@@ -1,7 +1,7 @@
 //! Graph patterns and solution modifiers (SPARQL 1.1 Query, 18.5 and 18.6).
 
 use super::{Failure, Result, distinct};
-use crate::canonical::is_new;
+use crate::testing::canonical::is_new;
 use beam_sparql::algebra::{Element, Expression, Name, OrderKey, Pattern, TermPattern, TriplePattern};
 use oxrdf::{Term, Variable};
 use std::cell::Cell;
@@ -22,23 +22,27 @@ pub struct Scope<'a, 'q> {
     /// The active graph.
     pub graph: &'a Graph,
     pub named: &'a [(Term, Graph)],
+    /// The graphs with reserved names, which no variable ranges over.
+    pub reserved: &'a [(&'static str, Graph)],
     /// The row around the current EXISTS. Every solution of every part of its pattern has these bindings.
     pub constants: &'a Row<'q>,
-    pub steps: &'a Cell<usize>,
+    /// The steps so far, if the model gives up after too many.
+    pub budget: Option<&'a Cell<usize>>,
 }
 
 impl<'q> Scope<'_, 'q> {
     pub fn evaluate(self, pattern: &'q Pattern) -> Result<Vec<Row<'q>>> {
         let start = vec![self.constants.clone()];
-        bounded(match pattern {
+        self.bounded(match pattern {
             Pattern::Triples(triples) => triples.iter().try_fold(start, |rows, triple| self.triple(rows, triple))?,
             Pattern::Path(way) => self.path(way)?,
             Pattern::Values(values) => {
-                let row = |cells: &[Option<Term>]| {
+                let row = |number: usize| {
                     let names = values.variables.iter().map(Variable::as_str);
+                    let cells = &values.cells[number * values.variables.len()..];
                     names.zip(cells).filter_map(|(name, cell)| Some((name, cell.clone()?))).collect()
                 };
-                self.join(&start, &Vec::from_iter(values.cells.chunks(values.variables.len()).map(row)))?
+                self.join(&start, &Vec::from_iter((0..values.rows).map(row)))?
             }
             Pattern::Sequence(elements) => {
                 (0..elements.len()).try_fold(start, |rows, i| self.element(rows, &elements[i], &elements[..i]))?
@@ -56,27 +60,33 @@ impl<'q> Scope<'_, 'q> {
                 let scope = Scope { constants: &project(self.constants, keys), ..self };
                 self.join(&start, &scope.group(scope.evaluate(inner)?, keys, aggregates)?)?
             }
-            Pattern::Distinct(inner) => distinct(self.evaluate(inner)?),
+            Pattern::Distinct(inner) | Pattern::Reduced(inner) => distinct(self.evaluate(inner)?),
             Pattern::OrderBy(inner, keys) => self.sort(self.evaluate(inner)?, keys)?,
             // Generated requests sort by all that they select before they take a slice.
             Pattern::Slice(inner, offset, limit) => {
                 self.evaluate(inner)?.into_iter().skip(*offset).take(limit.unwrap_or(usize::MAX)).collect()
             }
-            Pattern::Reduced(_) | Pattern::Service(..) => return Err(Failure::Undetermined),
+            Pattern::Service(..) => return Err(Failure::Undetermined),
         })
     }
 
     pub fn spend(self, steps: usize) -> Result<()> {
-        self.steps.set(self.steps.get() + steps);
-        if self.steps.get() > STEPS_MAX { Err(Failure::TooLarge) } else { Ok(()) }
+        let Some(spent) = self.budget else { return Ok(()) };
+        spent.set(spent.get() + steps);
+        if spent.get() > STEPS_MAX { Err(Failure::TooLarge) } else { Ok(()) }
+    }
+
+    fn rows_max(self) -> usize {
+        if self.budget.is_some() { ROWS_MAX } else { usize::MAX - 1 }
+    }
+
+    fn bounded(self, rows: Vec<Row<'q>>) -> Result<Vec<Row<'q>>> {
+        if rows.len() > self.rows_max() { Err(Failure::TooLarge) } else { Ok(rows) }
     }
 
     fn triple(self, rows: Vec<Row<'q>>, pattern: &'q TriplePattern) -> Result<Vec<Row<'q>>> {
         self.spend(self.graph.len())?;
-        let matched = |[subject, predicate, object]: &[Term; 3]| {
-            let row = match_name(&pattern.predicate, predicate)?;
-            match_term(match_term(row, &pattern.subject, subject)?, &pattern.object, object)
-        };
+        let matched = |triple: &[Term; 3]| match_triple(Row::new(), pattern, triple);
         self.join(&rows, &Vec::from_iter(self.graph.iter().filter_map(matched)))
     }
 
@@ -89,7 +99,7 @@ impl<'q> Scope<'_, 'q> {
                 for row in left {
                     let matches = self.filter(self.join(std::slice::from_ref(&row), &right)?, conditions)?;
                     rows.extend(if matches.is_empty() { vec![row] } else { matches });
-                    rows = bounded(rows)?;
+                    rows = self.bounded(rows)?;
                 }
             }
             Element::Minus(pattern) => {
@@ -119,7 +129,9 @@ impl<'q> Scope<'_, 'q> {
     fn join(self, left: &[Row<'q>], right: &[Row<'q>]) -> Result<Vec<Row<'q>>> {
         self.spend(left.len() * right.len())?;
         let pairs = left.iter().flat_map(|a| right.iter().map(move |b| (a, b))).filter(|(a, b)| agree(a, b));
-        bounded(pairs.take(ROWS_MAX + 1).map(|(a, b)| a.clone().into_iter().chain(b.clone()).collect()).collect())
+        self.bounded(
+            pairs.take(self.rows_max() + 1).map(|(a, b)| a.clone().into_iter().chain(b.clone()).collect()).collect(),
+        )
     }
 
     fn filter(self, mut rows: Vec<Row<'q>>, conditions: &'q [Expression]) -> Result<Vec<Row<'q>>> {
@@ -134,9 +146,12 @@ impl<'q> Scope<'_, 'q> {
     }
 
     fn in_graphs(self, name: &'q Name, inner: &'q Pattern) -> Result<Vec<Row<'q>>> {
+        if let Some((_, graph)) = self.reserved.iter().find(|(own, _)| *own == name.as_str()) {
+            return Scope { graph, ..self }.evaluate(inner);
+        }
         let mut rows = Vec::new();
         for (own_name, graph) in self.named {
-            if let Some(binding) = match_name(name, own_name) {
+            if let Some(binding) = match_name(Row::new(), name, own_name) {
                 rows.extend(self.join(&[binding], &Scope { graph, ..self }.evaluate(inner)?)?);
             }
         }
@@ -160,10 +175,6 @@ impl<'q> Scope<'_, 'q> {
     }
 }
 
-fn bounded(rows: Vec<Row<'_>>) -> Result<Vec<Row<'_>>> {
-    if rows.len() > ROWS_MAX { Err(Failure::TooLarge) } else { Ok(rows) }
-}
-
 fn agree(a: &Row<'_>, b: &Row<'_>) -> bool {
     b.iter().all(|(name, term)| a.get(name).is_none_or(|own| own == term))
 }
@@ -177,14 +188,24 @@ pub fn match_term<'q>(row: Row<'q>, pattern: &'q TermPattern, term: &Term) -> Op
     match pattern {
         TermPattern::Variable(variable) => bind(row, variable.as_str(), term),
         TermPattern::Blank(node) => bind(row, node.as_str(), term),
+        TermPattern::Triple(pattern) => {
+            let Term::Triple(triple) = term else { return None };
+            match_triple(row, pattern, &super::terms((**triple).clone()))
+        }
         constant => (constant.ground().as_ref() == Some(term)).then_some(row),
     }
 }
 
-fn match_name<'q>(name: &'q Name, term: &Term) -> Option<Row<'q>> {
+fn match_triple<'q>(row: Row<'q>, pattern: &'q TriplePattern, triple: &[Term; 3]) -> Option<Row<'q>> {
+    let [subject, predicate, object] = triple;
+    let row = match_name(row, &pattern.predicate, predicate)?;
+    match_term(match_term(row, &pattern.subject, subject)?, &pattern.object, object)
+}
+
+fn match_name<'q>(row: Row<'q>, name: &'q Name, term: &Term) -> Option<Row<'q>> {
     match name {
-        Name::Variable(variable) => bind(Row::new(), variable.as_str(), term),
-        Name::Iri(iri) => matches!(term, Term::NamedNode(own) if own == iri).then(Row::new),
+        Name::Variable(variable) => bind(row, variable.as_str(), term),
+        Name::Iri(iri) => matches!(term, Term::NamedNode(own) if own == iri).then_some(row),
     }
 }
 

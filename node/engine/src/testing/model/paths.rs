@@ -30,8 +30,12 @@ impl<'q> Scope<'_, 'q> {
                 parts.iter().map(|part| self.pairs(part, from, to)).collect::<Result<Vec<_>>>()?.concat()
             }
             Path::Sequence(parts) => {
-                let [first, second] = &parts[..] else { panic!("the model has only sequences of two paths") };
-                self.compose(&self.pairs(first, from, None)?, &self.pairs(second, None, to)?)?
+                let mut pairs = self.pairs(&parts[0], from, None)?;
+                for (position, part) in parts.iter().enumerate().skip(1) {
+                    let end = if position + 1 == parts.len() { to } else { None };
+                    pairs = self.compose(&pairs, &self.pairs(part, None, end)?)?;
+                }
+                pairs
             }
             Path::ZeroOrOne(inner) => distinct([self.of_length_zero(from, to), self.pairs(inner, from, to)?].concat()),
             Path::OneOrMore(inner) => self.closure(distinct(self.pairs(inner, from, to)?))?,

@@ -1,8 +1,7 @@
 //! Updates, one operation after the other (SPARQL 1.1 Update, section 3).
 
 use super::patterns::Row;
-use super::{Blanks, Failure, Model, Result, distinct, instantiate, value_of};
-use crate::PREFIX;
+use super::{Blanks, Failure, Model, PREFIX, Result, distinct, instantiate, value_of};
 use beam_sparql::algebra::{Graphs, Operation, Quads, Transfer};
 use oxrdf::{GraphName, NamedOrBlankNode, Quad};
 use std::collections::HashSet;

@@ -7,14 +7,17 @@ mod paths;
 mod patterns;
 mod updates;
 
-use crate::PREFIX;
-use crate::canonical::Table;
+use crate::testing::canonical::Table;
 use beam_sparql::algebra::{Dataset, Form, Name, Pattern, TermPattern, TriplePattern};
+use beam_wire::settings::{DEFAULT_GRAPH, UNION_GRAPH};
 use oxrdf::{BlankNode, GraphName, Quad, Term, Triple};
 use patterns::{Graph, Row, Scope};
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
+
+/// The prologue of all requests.
+pub const PREFIX: &str = "PREFIX : <x:>";
 
 /// Why the model has no result.
 #[derive(Debug, PartialEq)]
@@ -29,11 +32,13 @@ pub enum Failure {
 
 type Result<T> = std::result::Result<T, Failure>;
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Model {
     pub quads: Vec<Quad>,
     /// Whether the default graph of a pattern is the union of all graphs.
     pub is_union: bool,
+    /// It never gives up with [`Failure::TooLarge`].
+    pub is_patient: bool,
 }
 
 impl Model {
@@ -51,7 +56,12 @@ impl Model {
                 let triples = rows.iter().flat_map(|row| instantiate(template, row, &mut Blanks::new()));
                 distinct(triples).into_iter().map(|triple| terms(triple).map(Some).into()).collect()
             }
-            Form::Describe(..) | Form::ConstructQuads(_) => return Err(Failure::Undetermined),
+            Form::Describe(resources, _) => {
+                let named = resources.iter().cloned().map(Term::from);
+                let found = rows.iter().flat_map(|row| row.values().cloned());
+                describe(&self.default_graph(query.dataset.as_ref()), distinct(named.chain(found)))
+            }
+            Form::ConstructQuads(_) => return Err(Failure::Undetermined),
         })
     }
 
@@ -62,11 +72,7 @@ impl Model {
     }
 
     fn solutions<'q>(&self, pattern: &'q Pattern, dataset: Option<&Dataset>) -> Result<Vec<Row<'q>>> {
-        let default = self.merge(|quad| match (dataset, &quad.graph_name) {
-            (None, graph) => self.is_union || graph.is_default_graph(),
-            (Some(dataset), GraphName::NamedNode(graph)) => dataset.default.contains(graph),
-            (Some(_), _) => false,
-        });
+        let default = self.default_graph(dataset);
         let names = match dataset.and_then(|dataset| dataset.named.clone()) {
             Some(names) => distinct(names.into_iter().map(Term::from)),
             None => distinct(self.quads.iter().filter_map(name_of)),
@@ -74,12 +80,46 @@ impl Model {
         let graph = |name: Term| (name.clone(), self.merge(|quad| name_of(quad).as_ref() == Some(&name)));
         let named = Vec::from_iter(names.into_iter().map(graph));
 
-        Scope { graph: &default, named: &named, constants: &Row::new(), steps: &Cell::new(0) }.evaluate(pattern)
+        let union = distinct(named.iter().flat_map(|(_, graph)| graph.clone()));
+        let stored = if dataset.is_some() { default.clone() } else { self.merge(|quad| name_of(quad).is_none()) };
+        let reserved = [(UNION_GRAPH, union), (DEFAULT_GRAPH, stored)];
+
+        let steps = Cell::new(0);
+        let budget = (!self.is_patient).then_some(&steps);
+        Scope { graph: &default, named: &named, reserved: &reserved, constants: &Row::new(), budget }.evaluate(pattern)
+    }
+
+    fn default_graph(&self, dataset: Option<&Dataset>) -> Graph {
+        let Some(dataset) = dataset else {
+            return self.merge(|quad| self.is_union || quad.graph_name.is_default_graph());
+        };
+        let is_listed = |name: &str| dataset.default.iter().any(|graph| graph.as_str() == name);
+        self.merge(|quad| match &quad.graph_name {
+            GraphName::DefaultGraph => is_listed(DEFAULT_GRAPH),
+            GraphName::NamedNode(graph) => is_listed(graph.as_str()) || is_listed(UNION_GRAPH),
+            GraphName::BlankNode(_) => is_listed(UNION_GRAPH),
+        })
     }
 
     fn merge(&self, is_wanted: impl Fn(&Quad) -> bool) -> Graph {
         distinct(self.quads.iter().filter(|quad| is_wanted(quad)).map(|quad| terms(quad.clone().into())))
     }
+}
+
+/// The facts of some resources, and of the blank nodes that these lead to.
+fn describe(graph: &Graph, mut resources: Vec<Term>) -> Table {
+    let mut facts = Table::new();
+    let mut described = 0;
+    while let Some(resource) = resources.get(described).cloned() {
+        for triple in graph.iter().filter(|[subject, ..]| *subject == resource) {
+            if triple[2].is_blank_node() && !resources.contains(&triple[2]) {
+                resources.push(triple[2].clone());
+            }
+            facts.push(triple.clone().map(Some).into());
+        }
+        described += 1;
+    }
+    facts
 }
 
 /// The new node for each blank node of a template.

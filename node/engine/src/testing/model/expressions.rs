@@ -2,8 +2,8 @@
 
 use super::patterns::{Row, Scope, project};
 use super::{Failure, Result, distinct};
-use crate::canonical::is_new;
-use beam_functions::{Cell, Operator, Unlimited, binary, sort_key};
+use crate::testing::canonical::is_new;
+use beam_functions::{Budget, Cell, Context, Error, Function, Operator, Stopped, Unlimited, binary, minus, plus};
 use beam_sparql::algebra::{Aggregate, AggregateFunction, Expression};
 use oxrdf::{BlankNode, Literal, NamedNode, Term, Variable};
 
@@ -39,8 +39,10 @@ impl<'q> Scope<'_, 'q> {
             Expression::Exists(pattern) => {
                 Some(boolean(!Scope { constants: row, ..self }.evaluate(pattern)?.is_empty()))
             }
-            Expression::Call(function, arguments) => call(function.name.as_str(), &values(arguments)?)?,
-            other => panic!("the model lacks {other}"),
+            Expression::Plus(operand) => self.value(operand, row)?.and_then(|term| result(plus(Cell::Owned(term)))),
+            Expression::Minus(operand) => self.value(operand, row)?.and_then(|term| result(minus(Cell::Owned(term)))),
+            Expression::Call(function, arguments) => call(function, &values(arguments)?)?,
+            Expression::Unknown(..) => return Err(Failure::Refused),
         })
     }
 
@@ -64,50 +66,56 @@ impl<'q> Scope<'_, 'q> {
     }
 
     fn aggregate(self, aggregate: &'q Aggregate, rows: &[&Row<'q>]) -> Result<Option<Term>> {
-        let Some(argument) = &aggregate.argument else { return Ok(Some(integer(rows.len()))) };
+        let Some(argument) = &aggregate.argument else {
+            return Ok(Some(integer(if aggregate.distinct { distinct(rows).len() } else { rows.len() })));
+        };
         let mut values = rows.iter().map(|row| self.value(argument, row)).collect::<Result<Vec<_>>>()?;
         if aggregate.distinct {
             values = distinct(values);
         }
 
-        let terms = values.iter().flatten().cloned();
-        Ok(match aggregate.function {
-            AggregateFunction::Count => Some(integer(terms.count())),
+        let function = match &aggregate.function {
+            AggregateFunction::Count => return Ok(Some(integer(values.iter().flatten().count()))),
             AggregateFunction::Sample if distinct(&values).len() > 1 => return Err(Failure::Undetermined),
-            _ if values.contains(&None) => None,
+            _ if values.contains(&None) => return Ok(None),
             _ if values.iter().flatten().any(is_new) => return Err(Failure::Undetermined),
-            AggregateFunction::Min => terms.min_by_key(sort_key),
-            AggregateFunction::Max => terms.max_by_key(sort_key),
-            AggregateFunction::Sum => {
-                values.iter().try_fold(integer(0), |sum, value| operate(Operator::Add, Some(sum), value.clone()))
-            }
-            AggregateFunction::Sample => values.first().cloned().flatten(),
-            _ => return Err(Failure::Undetermined),
-        })
+            AggregateFunction::Sample => return Ok(values.first().cloned().flatten()),
+            AggregateFunction::Min => beam_functions::Aggregate::Min,
+            AggregateFunction::Max => beam_functions::Aggregate::Max,
+            AggregateFunction::Sum => beam_functions::Aggregate::Sum,
+            AggregateFunction::Avg => beam_functions::Aggregate::Avg,
+            AggregateFunction::GroupConcat(separator) => beam_functions::Aggregate::GroupConcat(separator.clone()),
+            AggregateFunction::Named(_) => return Err(Failure::Undetermined),
+        };
+        let mut accumulator = function.start();
+        values.into_iter().flatten().for_each(|term| accumulator.accumulate(term, &Unlimited).unwrap());
+        Ok(accumulator.finish(&Unlimited).unwrap())
     }
 }
 
-fn call(name: &str, arguments: &[Option<Term>]) -> Result<Option<Term>> {
-    let string = |text: &str| Some(Literal::new_simple_literal(text).into());
-    Ok(match (name, arguments) {
+fn call(function: &'static Function, arguments: &[Option<Term>]) -> Result<Option<Term>> {
+    Ok(match (function.name.as_str(), arguments) {
         ("BOUND", [value]) => Some(boolean(value.is_some())),
         ("COALESCE", _) => arguments.iter().flatten().next().cloned(),
+        ("IF", [condition, yes, no]) => {
+            let truth = condition.clone().and_then(|term| Cell::Owned(term).truth());
+            truth.and_then(|truth| if truth { yes.clone() } else { no.clone() })
+        }
         _ if arguments.contains(&None) => None,
-        ("BNODE", []) => Some(BlankNode::default().into()),
         ("UUID", []) => Some(NamedNode::new_unchecked(format!("urn:uuid:{}", BlankNode::default().as_str())).into()),
         // Generated requests compare it only with numbers outside its range.
         ("RAND", []) => Some(Literal::from(0.5).into()),
-        ("sameTerm", [a, b]) => Some(boolean(a == b)),
-        ("isIRI", [Some(term)]) => Some(boolean(term.is_named_node())),
-        ("isBLANK", [Some(term)]) => Some(boolean(term.is_blank_node())),
-        ("STR", [Some(Term::BlankNode(_))]) => None,
-        ("STR", [Some(term)]) if is_new(term) => return Err(Failure::Undetermined),
-        ("STR", [Some(Term::NamedNode(iri))]) => string(iri.as_str()),
-        ("STR", [Some(Term::Literal(literal))]) => string(literal.value()),
-        // Generated requests give it only simple strings.
-        ("CONCAT", [Some(Term::Literal(a)), Some(Term::Literal(b))]) => string(&[a.value(), b.value()].concat()),
-        _ => panic!("the model lacks {name}{arguments:?}"),
+        ("STR", [Some(term)]) if term.is_named_node() && is_new(term) => return Err(Failure::Undetermined),
+        _ => {
+            let call = function.prepare(&vec![None; arguments.len()], &NoQuery).unwrap();
+            result(call.evaluate(arguments.iter().flatten().cloned().map(Cell::Owned).collect(), &NoQuery))
+        }
     })
+}
+
+fn result(outcome: std::result::Result<Cell<'_>, Error>) -> Option<Term> {
+    assert!(matches!(outcome, Ok(_) | Err(Error::Type)), "{outcome:?}");
+    outcome.ok().map(Cell::into_term)
 }
 
 /// `||` if a true operand is `decisive`, and `&&` if a false one is.
@@ -120,7 +128,7 @@ fn connect(operands: Vec<Option<Term>>, decisive: bool) -> Option<Term> {
 }
 
 fn operate(operator: Operator, a: Option<Term>, b: Option<Term>) -> Option<Term> {
-    binary(operator, Cell::Owned(a?), Cell::Owned(b?), &Unlimited).ok().map(Cell::into_term)
+    result(binary(operator, Cell::Owned(a?), Cell::Owned(b?), &Unlimited))
 }
 
 fn boolean(truth: bool) -> Term {
@@ -129,4 +137,35 @@ fn boolean(truth: bool) -> Term {
 
 fn integer(count: usize) -> Term {
     Literal::from(count as i64).into()
+}
+
+/// Queries that are compared have no base, and results that do not depend on the time.
+struct NoQuery;
+
+impl Budget for NoQuery {
+    fn reserve(&self, _: usize) -> std::result::Result<(), Stopped> {
+        Ok(())
+    }
+
+    fn work(&self, _: usize) -> std::result::Result<(), Stopped> {
+        Ok(())
+    }
+}
+
+impl Context for NoQuery {
+    fn now(&self) -> std::time::Duration {
+        panic!("the model has no clock")
+    }
+
+    fn base_iri(&self) -> Option<&oxiri::Iri<String>> {
+        None
+    }
+
+    fn random(&self) -> [u8; 16] {
+        panic!("the model has no chance")
+    }
+
+    fn new_blank(&self) -> BlankNode {
+        BlankNode::default()
+    }
 }
