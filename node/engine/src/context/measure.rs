@@ -2,7 +2,6 @@
 
 use super::Context;
 use crate::limits::lock;
-use crate::plan::access::Access;
 use crate::rows::batch::Rows;
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
@@ -76,12 +75,8 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Notes how the operator that is at work reads a pattern.
-    pub fn note_access(&self, access: Access) {
-        self.note(access.name())
-    }
 
-    /// The same for any words.
+    /// Notes how the operator that is at work reads its rows.
     pub fn note(&self, access: &'static str) {
         if self.measures_operators() {
             self.state.measurements.update(*lock(&self.state.measurements.current), |Measured { accesses, .. }| {

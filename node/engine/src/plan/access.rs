@@ -7,7 +7,7 @@
 
 use super::Triple;
 use super::cost::{call_work, key_work};
-use crate::context::Cx;
+use crate::context::{Context, Cx};
 use crate::context::kept::{KeyCount, TableCosts, TableState};
 use crate::data::site::Site;
 use crate::limits::tuning::{
@@ -52,6 +52,13 @@ impl Access {
             Access::GraphIndex => "graph index",
             Access::IndexScan => "index scan",
         }
+    }
+}
+
+impl Context<'_> {
+    /// Notes how the operator that is at work reads a pattern.
+    pub fn note_access(&self, access: Access) {
+        self.note(access.name())
     }
 }
 
