@@ -75,18 +75,15 @@ pub use data::spool::{Spool, Spooled};
 pub use data::statistics::GraphSizes;
 pub use data::statistics::Statistics;
 pub use data::{Data, FactPage, Facts, Read};
-pub use limits::DefaultGraph;
 pub use limits::cores::Cores;
 pub use limits::error::QueryError;
 pub use limits::memory::{Held, Memory, Pool, pool_bytes};
-pub use limits::reads::Clears;
-pub use limits::reads::{Conflicts, Reads};
-pub use limits::rights::includes;
-pub use limits::rights::{Rights, graph_name};
+pub use limits::reads::{Clears, Conflicts, Reads};
+pub use limits::rights::{Rights, graph_name, includes};
 pub use limits::spill::ScratchSpace;
 pub use limits::unusable::UnusableValues;
 pub use limits::web::{Select, Selected, Solutions, UPSTREAM_FAILURE, Web};
-pub use limits::{Limits, MEMORY_BYTES, Resources, Settings};
+pub use limits::{DefaultGraph, Limits, MEMORY_BYTES, Resources, STACK_BYTES, Settings};
 pub use operators::fragment::{ALL_ID_PREFIXES, centres_of, id_prefix};
 pub use operators::traversal::TRANSITIONS_MAX;
 pub use oxrdf::Variable;
@@ -98,12 +95,10 @@ pub use run::fragment::execute_fragment;
 pub use run::output::{CHUNK_BYTES, Event, Summary, execute};
 pub use run::traversal::execute_traversal;
 pub use schema::schemas::Schemas;
-pub use update::{BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, StreamedMap, plan_update};
+pub use update::{
+    BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, StreamedMap, WholeViews, plan_update, plan_update_in,
+};
 pub use update::{ChangesSoFar, Draft, Step, Unwritten, edit_reads};
 
 /// What the functions of the engine return.
 pub type Result<T> = std::result::Result<T, QueryError>;
-
-/// The stack of threads that run queries. The engine recurses as deep as the parser lets brackets nest, and without optimisation its
-/// frames are several times larger.
-pub const STACK_BYTES: usize = if cfg!(debug_assertions) { 64 << 20 } else { 16 << 20 };

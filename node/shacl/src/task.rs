@@ -36,6 +36,9 @@ impl Task {
             let base = options.base_iri.as_deref();
             let text = |sparql| Text { base, dataset, bindings: &options.bindings, ..Text::new(sparql) };
             let work = match body {
+                QueryBody::Sparql(sparql) if options.solves_update => {
+                    Work::Query(Box::pin(text(sparql).solutions(limits, env)).await?.into())
+                }
                 QueryBody::Sparql(sparql) => Work::Query(text(sparql).cached_query(limits, env).await?),
                 QueryBody::Validate(request) => {
                     Work::Validate(Box::pin(Validation::decode(request, dataset, limits, env)).await?.into())

@@ -103,6 +103,8 @@ pub enum Element {
     Join(Pattern),
     /// OPTIONAL, and the filters of its group, which see both sides.
     Optional(Pattern, Vec<Expression>),
+    /// LATERAL (SEP-0006). The terms of each row count as constants in its pattern.
+    Lateral(Pattern),
     /// MINUS.
     Minus(Pattern),
     /// BIND, or AS in SELECT and GROUP BY.
@@ -164,7 +166,7 @@ pub enum Path {
     Except(Vec<NamedNode>),
     /// `^`.
     Reverse(Box<Path>),
-    /// `/`, with two or more parts.
+    /// `/`, with two or more parts. With none, it is `{0}`, which connects each node with itself.
     Sequence(Vec<Path>),
     /// `|`, with two or more parts.
     Alternative(Vec<Path>),
@@ -224,7 +226,7 @@ pub enum AggregateFunction {
     Sample,
     /// GROUP_CONCAT, with its separator.
     GroupConcat(String),
-    /// An aggregate of GeoSPARQL, or any other IRI with DISTINCT before its argument.
+    /// A statistic such as MEDIAN, an aggregate of GeoSPARQL, or any other IRI with DISTINCT before its argument.
     Named(NamedNode),
 }
 
@@ -262,10 +264,29 @@ pub enum Expression {
 }
 
 /// Operations, in the order in which they take effect.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct Update {
     /// There may be none.
     pub operations: Vec<Operation>,
+    /// Where each of them is written.
+    pub places: Vec<Place>,
+}
+
+/// Where an operation is written, in bytes before the end of the text.
+#[derive(Clone, Copy, Debug)]
+pub struct Place {
+    /// The declarations before it begin here.
+    pub prologue: usize,
+    /// Its first keyword.
+    pub start: usize,
+    /// The end of its last token.
+    pub end: usize,
+}
+
+impl PartialEq for Update {
+    fn eq(&self, other: &Update) -> bool {
+        self.operations == other.operations
+    }
 }
 
 /// An operation of SPARQL 1.1 Update.

@@ -47,6 +47,11 @@ impl Fault {
         Fault(Box::new(Cause::Mistake(at, message.into())))
     }
 
+    /// Whether it is a mistake that begins at a byte.
+    pub fn is_at(&self, byte: usize) -> bool {
+        matches!(&*self.0, Cause::Mistake(at, _) if at.start == byte)
+    }
+
     /// The error, with line, column and an excerpt of the text.
     pub fn in_text(self, text: &str) -> Error {
         match *self.0 {

@@ -42,5 +42,5 @@ pub use error::Error;
 pub use language::{TagUse, tag_use};
 pub use parser::{DEPTH_MAX, Options, STAR_VERSION, parse_query, parse_update};
 pub use prefixes::{PrefixUse, prefix_use};
-pub use tokens::calls_out;
+pub use tokens::{LABEL_SERVICE, calls_out};
 pub use walk::Child;

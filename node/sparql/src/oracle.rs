@@ -139,6 +139,7 @@ fn element(before: P, element: &Element) -> P {
             let expression = (!conditions.is_empty()).then(|| nested(conditions.iter().map(expression), E::And));
             P::LeftJoin { left, right: Box::new(pattern(right)), expression }
         }
+        Element::Lateral(_) => unreachable!("the other parser refuses LATERAL"),
         Element::Minus(right) => P::Minus { left, right: Box::new(pattern(right)) },
         Element::Bind(variable, value) => {
             P::Extend { inner: left, variable: variable.clone(), expression: expression(value) }

@@ -50,6 +50,7 @@ impl Display for Path {
                 list(f, iris, " | ")
             }
             Path::Reverse(inner) => write!(f, "^({inner})"),
+            Path::Sequence(parts) if parts.is_empty() => f.write_str("a{0}"),
             Path::Sequence(parts) => list(f, parts, " / "),
             Path::Alternative(parts) => list(f, parts, " | "),
             Path::ZeroOrMore(inner) => write!(f, "({inner})*"),

@@ -355,7 +355,10 @@ pub fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
     std::iter::successors(first, move |last| lexer.token(last.end()).ok()).take_while(|token| token.kind != Kind::End)
 }
 
-/// Whether a text has the keyword SERVICE or LOAD. It does not parse the text.
+/// The service of Wikibase that finds labels. Beam answers it from its own facts.
+pub const LABEL_SERVICE: &str = "http://wikiba.se/ontology#label";
+
+/// Whether a text has the keyword LOAD, or a SERVICE other than [`LABEL_SERVICE`]. It does not parse the text.
 pub fn calls_out(text: &str) -> bool {
     let has_letters = |keyword: &str| {
         let bytes = text.as_bytes();
@@ -364,8 +367,34 @@ pub fn calls_out(text: &str) -> bool {
             |at: usize| bytes.get(at..at + keyword.len()).is_some_and(|own| own.eq_ignore_ascii_case(keyword));
         memchr::memchr2_iter(keyword[0], keyword[0].to_ascii_lowercase(), bytes).any(begins_at)
     };
-    let has_token = |keyword| tokens(text.trim_start_matches('\u{FEFF}')).any(|token| token.is_word(keyword));
-    ["SERVICE", "LOAD"].into_iter().any(|keyword| has_letters(keyword) && has_token(keyword))
+    let all = || tokens(text.trim_start_matches('\u{FEFF}'));
+    has_letters("LOAD") && all().any(|token| token.is_word("LOAD")) || has_letters("SERVICE") && has_endpoint(all())
+}
+
+/// Whether a SERVICE may name another server.
+fn has_endpoint<'t>(mut tokens: impl Iterator<Item = Token<'t>>) -> bool {
+    let iri = |token: &Token<'t>| token.text.strip_prefix('<')?.strip_suffix('>');
+    let mut prefixes = std::collections::HashMap::new();
+    while let Some(token) = tokens.next() {
+        if token.is_word("SERVICE") {
+            let Some(name) = tokens.find(|next| !next.is_word("SILENT")) else { return true };
+            let is_labels = match name.text.split_once(':') {
+                Some((prefix, local)) if name.kind == Kind::Name => {
+                    prefixes.get(prefix).is_some_and(|namespace| LABEL_SERVICE.strip_suffix(local) == Some(*namespace))
+                }
+                _ => iri(&name) == Some(LABEL_SERVICE),
+            };
+            if !is_labels {
+                return true;
+            }
+        }
+        if token.is_word("PREFIX")
+            && let Some((name, namespace)) = tokens.next().zip(tokens.next())
+        {
+            prefixes.insert(name.text.trim_end_matches(':'), iri(&namespace).unwrap_or_default());
+        }
+    }
+    false
 }
 
 #[cfg(test)]

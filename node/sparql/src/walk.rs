@@ -83,7 +83,9 @@ macro_rules! walks {
                 visit: &mut dyn FnMut(Child<&'a $($mutable)? Pattern, &'a $($mutable)? Expression, &'a $($mutable)? Variable>),
             ) {
                 match self {
-                    Element::Join(pattern) | Element::Minus(pattern) => visit(Child::Pattern(pattern)),
+                    Element::Join(pattern) | Element::Lateral(pattern) | Element::Minus(pattern) => {
+                        visit(Child::Pattern(pattern));
+                    }
                     Element::Optional(pattern, conditions) => {
                         visit(Child::Pattern(pattern));
                         conditions.$iter().map(Child::Expression).for_each(visit);

@@ -10,12 +10,27 @@ pub const UPDATES: [&str; 10] = ["INSERT", "DELETE", "WITH", "LOAD", "CLEAR", "D
 /// Before the query or update.
 pub const PROLOGUE: [&str; 3] = ["PREFIX", "BASE", "VERSION"];
 /// With which a pattern begins, besides triples.
-pub const PATTERNS: [&str; 9] =
-    ["OPTIONAL", "FILTER", "BIND", "VALUES", "MINUS", "UNION", "GRAPH", "SERVICE", "SELECT"];
+pub const PATTERNS: [&str; 10] =
+    ["OPTIONAL", "FILTER", "BIND", "VALUES", "MINUS", "UNION", "GRAPH", "SERVICE", "SELECT", "LATERAL"];
 /// After the pattern, in this order, except that LIMIT and OFFSET may change places.
 pub const MODIFIERS: [&str; 6] = ["GROUP", "HAVING", "ORDER", "LIMIT", "OFFSET", "VALUES"];
 /// Aggregates, which compute one value from many solutions.
-pub const AGGREGATES: [&str; 7] = ["COUNT", "SUM", "MIN", "MAX", "AVG", "SAMPLE", "GROUP_CONCAT"];
+pub const AGGREGATES: [&str; 14] = [
+    "COUNT",
+    "SUM",
+    "MIN",
+    "MAX",
+    "AVG",
+    "SAMPLE",
+    "GROUP_CONCAT",
+    "MEDIAN",
+    "STDEV",
+    "STDEV_SAMP",
+    "STDEV_POP",
+    "VARIANCE",
+    "VAR_SAMP",
+    "VAR_POP",
+];
 
 /// All other keywords but the names of functions.
 pub const WITHIN: [&str; 23] = [
@@ -48,7 +63,7 @@ pub const WITHIN: [&str; 23] = [
 pub(crate) const WORD_BYTES_MAX: usize = 40;
 
 /// Functions of SQL and of other databases, and what SPARQL has instead.
-const OTHERS: [(&str, &str); 12] = [
+const OTHERS: [(&str, &str); 13] = [
     ("LENGTH", "STRLEN"),
     ("LEN", "STRLEN"),
     ("UPPER", "UCASE"),
@@ -61,7 +76,37 @@ const OTHERS: [(&str, &str); 12] = [
     ("ENDSWITH", "STRENDS"),
     ("CURRENT_TIMESTAMP", "NOW"),
     ("MEAN", "AVG"),
+    ("STDDEV", "STDEV"),
 ];
+
+/// Keywords of other stores: whose they are, and what to write instead.
+const EXTENSIONS: [(&[&str], &str, &str); 11] = [
+    (&["WITH", "INCLUDE"], "Blazegraph's named sub-queries", "put the SELECT in braces where INCLUDE stands"),
+    (
+        &["DEFINE"],
+        "Virtuoso's pragmas",
+        "remove it, and name graphs with FROM and inference with the parameter `infer`",
+    ),
+    (&["OPTION"], "Virtuoso's options", "remove it, and write a path such as :p+ or :p{1,3} for TRANSITIVE"),
+    (&["LET"], "Jena's assignments", "write BIND(… AS ?name)"),
+    (&["SEMIJOIN"], "Jena's semi-joins", "write FILTER EXISTS { … }"),
+    (&["ANTIJOIN"], "Jena's anti-joins", "write FILTER NOT EXISTS { … }"),
+    (&["FOLD", "UNFOLD"], "composite datatypes", "use GROUP_CONCAT, or an RDF list with rdf:rest*/rdf:first"),
+    (
+        &["MODE"],
+        "Jena's aggregates",
+        "count each value with GROUP BY, and take the first by ORDER BY DESC(COUNT(*)) LIMIT 1",
+    ),
+    (&["JSON"], "Jena's JSON queries", "write SELECT, and ask for application/sparql-results+json"),
+    (&["PATHS"], "Stardog's path queries", "write a property path such as :p+, which finds the ends but not the steps"),
+    (&["BINDINGS"], "a draft of SPARQL 1.1", "write VALUES"),
+];
+
+/// The message for a keyword of another store; none for other words.
+pub(crate) fn extension(word: &str) -> Option<String> {
+    let (_, origin, remedy) = EXTENSIONS.iter().find(|(keywords, ..)| is_one_of(word, keywords))?;
+    Some(format!("{} belongs to {origin}, which Beam does not serve: {remedy}", word.to_uppercase()))
+}
 
 /// The functions that have a keyword.
 pub fn functions() -> impl Iterator<Item = &'static str> {

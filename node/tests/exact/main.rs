@@ -4,6 +4,7 @@
 //! [direct evaluation of the algebra](beam_engine::testing::model). The other tests are written cases.
 
 mod cluster;
+mod conflicts;
 mod queries;
 mod seeds;
 mod updates;

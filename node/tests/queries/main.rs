@@ -16,6 +16,7 @@ mod search;
 mod shapes;
 mod shapes_generated;
 mod union;
+mod wordings;
 
 use beam_engine::testing::w3c::run_suites;
 use cluster::Cluster;

@@ -122,6 +122,9 @@ options! {
         9 required open: Option<Opened>,
         /// A [notice](super::notice) may follow the summary.
         10 ignorable notices: bool,
+        /// For a view: the text is an update that has one operation with a WHERE. The result has the rows that its templates need,
+        /// and their [read set](ResultChunk::Reads).
+        11 required solves_update: bool,
     }
 }
 
@@ -406,6 +409,8 @@ options! {
         3 required ranges: Vec<Range>,
         /// The user whose share of the view's memory and disk it takes.
         4 ignorable tenant: Option<Name>,
+        /// The caller ignores how often a row comes, so the view may leave out repeated rows, and its counts may be wrong.
+        5 ignorable is_set: bool,
     }
 }
 
@@ -413,7 +418,7 @@ impl PartialOptions {
     /// Whether a view that knows none of these options returns the same rows.
     #[doc(hidden)]
     pub fn are_ignorable(&self) -> bool {
-        *self == PartialOptions { tenant: self.tenant.clone(), ..PartialOptions::default() }
+        *self == PartialOptions { tenant: self.tenant.clone(), is_set: self.is_set, ..PartialOptions::default() }
     }
 }
 

@@ -161,6 +161,7 @@ fn query_with(ApiEvaluate { body, position, options }: ApiEvaluate) -> Result<Ap
         bindings: _,
         open: _,
         notices: _,
+        solves_update: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let options = RequestOptions { union_default_graph, protects_settings: false, tenant, federates, infer, purpose };
@@ -179,6 +180,7 @@ fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvalua
         bindings: _,
         open: _,
         notices: _,
+        solves_update: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let query = ViewQuery { at, sparql, base_iri, scope, wanted, repeatable };

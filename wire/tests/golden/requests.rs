@@ -41,6 +41,9 @@ pub fn add(samples: &mut Samples) {
         samples,
         ViewEvaluate { body: body(), at, wanted: Wanted::Plan, repeatable: true, options: options.clone() },
     );
+    let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };
+    let solving = ViewEvaluate { body: body(), at, wanted: Wanted::Result, repeatable: false, options: solving };
+    samples.text("ViewEvaluate", "update", hex(&Encoded::of(&solving).bytes()));
 
     let QueryOptions { base_iri, scope, union_default_graph, infer, tenant, federates, .. } = options;
     let condition = Some(Condition { since: at, reads: vec![300], receipt: None });
@@ -91,13 +94,16 @@ pub fn add(samples: &mut Samples) {
 
     let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
     let ViewPieceOf { piece, query, memory_bytes } = piece;
-    let options = PartialOptions { centre: Some("v3".into()), is_select: true, ranges: Vec::new(), tenant: None };
+    let options = PartialOptions { centre: Some("v3".into()), is_select: true, ..PartialOptions::default() };
     let wanted = Default::default();
     let mut fragment =
         FragmentRequest { at, range: piece.range, fragment: piece.piece, query, memory_bytes, wanted, options };
     request(samples, fragment.clone());
     fragment.options.ranges = vec![Range::partition(1, 4)];
     samples.text("FragmentRequest", "ranges", hex(&Encoded::of(&fragment).bytes()));
+    let set =
+        FragmentRequest { options: PartialOptions { is_set: true, ..PartialOptions::default() }, ..fragment.clone() };
+    samples.text("FragmentRequest", "set", hex(&Encoded::of(&set).bytes()));
     let id = beam_wire::TermId([1; 17]);
     samples.add("rows", FragmentReply::Rows(Default::default()));
     samples.add("terms", FragmentReply::Terms(vec![(id, vec![0, 1, b'a'].into())]));

@@ -138,6 +138,9 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("rows", ResultChunk::Rows("rows".into()));
             samples.add("more", ResultChunk::More { cursor: 300 });
             samples.add("end", ResultChunk::End { facts: 300, plan: vec![] });
+            let all =
+                fact::Pattern { subject: None, predicate: None, object: None, graph: fact::GraphPattern::Default };
+            samples.add("reads", ResultChunk::Reads(vec![all]));
             names::<ViewQuery>(kind)
         }
         Kind::ViewNext => {

@@ -213,7 +213,9 @@ impl Transaction {
             let limits = choices.apply(settings, limits);
             let rights = &limits.rights.clone();
             let draft = std::mem::take(&mut progress.draft);
-            progress.draft = draft.step(Step::Update(&update), &source, limits, &updates.env).await.map_err(refusal)?;
+            let views = &updates.in_view(request, exposure, &source);
+            let step = Step::Update(&update, Some(views));
+            progress.draft = draft.step(step, &source, limits, &updates.env).await.map_err(refusal)?;
 
             progress.unusable = unusable.as_ref().and_then(UnusableValues::notice);
 

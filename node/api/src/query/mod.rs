@@ -141,8 +141,8 @@ impl Queries {
     fn events<'a>(&'a self, asked: Asked<'a>, exposure: &'a Exposure, deadline: Instant) -> Events<'a> {
         let is_whole = !asked.options.in_transaction
             && asked.open.is_none()
-            && self.can_forward(asked.body.content().len(), &asked.options.bindings)
-            && self.has_whole_views()
+            && self.sources.can_forward(asked.body.content().len(), &asked.options.bindings)
+            && self.sources.has_whole_views()
             && !matches!(&asked.body, QueryBody::Sparql(text) if beam_engine::calls_out(text));
         let is_evaluated = asked.wanted != Wanted::Plan;
         let mut events = self.evaluate(asked, is_whole, exposure, deadline);
@@ -179,6 +179,12 @@ impl Queries {
         Box::pin(try_fn_stream(move |out| async move {
             exposure.set_evaluating(true);
             let Asked { body, position, mut options, wanted, open } = asked;
+            if options.solves_update {
+                return Err(CallError::never(
+                    Code::Invalid,
+                    "only a view returns the rows of an update: send a SELECT",
+                ));
+            }
             let reads = options.in_transaction || open.is_some();
             let mut limits = self.sources.limits_of(&options.scope, options.tenant.as_ref(), exposure, deadline)?;
             limits.resources.unusable = (options.notices && !is_whole).then(UnusableValues::default);
@@ -226,7 +232,8 @@ impl Queries {
                 }
                 None => {
                     options.scope.memory_bytes = Some(limits.memory_bytes_max as u64);
-                    self.in_a_view(
+                    self.sources.in_a_view(
+                        &self.env,
                         ViewEvaluate { body, at, wanted, repeatable, options },
                         exposure,
                         deadline,

@@ -3,10 +3,11 @@
 //! The first page is hedged like a look-up. If a later one fails, the query starts again on any replica, and what was already
 //! returned is [skipped](super::resume).
 
+use super::FORWARDED_BYTES_MAX;
 use super::resume::Returned;
-use super::{FORWARDED_BYTES_MAX, Queries};
+use crate::source::Sources;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Event, Memory, Summary};
+use beam_engine::{Event, Memory, Reads, Summary};
 use beam_fanout::exposure::{Exposure, Pass};
 use beam_fanout::{Fanout, Question, Tally, Topic, is_final};
 use beam_remote::view::{Asking, View, Views};
@@ -30,37 +31,39 @@ fn runs_whole_queries(view: &View) -> bool {
     released::runs_whole_queries(&view.record.support()) && Space::ALL.into_iter().all(holds)
 }
 
-impl Queries {
+impl Sources {
     /// Whether there is one partition. While that changes, queries run in fragments.
-    pub(super) fn has_whole_views(&self) -> bool {
-        let table = self.sources.fanout.views().table();
+    pub(crate) fn has_whole_views(&self) -> bool {
+        let table = self.fanout.views().table();
         !table.is_empty() && table.iter().all(runs_whole_queries)
     }
 
     /// Whether all views take a request with so long a text, and with these bindings.
-    pub(super) fn can_forward(&self, text_bytes: usize, bindings: &[(String, Term)]) -> bool {
+    pub(crate) fn can_forward(&self, text_bytes: usize, bindings: &[(String, Term)]) -> bool {
         if bindings.is_empty() {
             return text_bytes <= FORWARDED_BYTES_MAX;
         }
         let knows_bindings = |view: &View| view.record.support().has(Kind::ViewEvaluate);
         text_bytes + codec::encode(&bindings).len() <= FORWARDED_BYTES_MAX
-            && self.sources.fanout.views().table().iter().all(knows_bindings)
+            && self.fanout.views().table().iter().all(knows_bindings)
     }
 
-    pub(super) fn in_a_view<'a>(
+    pub(crate) fn in_a_view<'a>(
         &'a self,
+        env: &'a Env,
         query: ViewEvaluate,
         exposure: &'a Exposure,
         deadline: Instant,
         tally: &'a Tally,
     ) -> BoxStream<'a, Result<Event, CallError>> {
         Box::pin(try_fn_stream(move |out| async move {
-            let memory = Memory::new(self.sources.limits.memory_bytes_max, self.sources.limits.resources.pool.clone());
+            let memory = Memory::new(self.limits.memory_bytes_max, self.limits.resources.pool.clone());
             let (query, mut returned, mut has_head, mut restarts) =
                 (Whole { query, exposure }, Returned::new(memory), false, 0);
             loop {
-                let mut chunks = self.chunks(&query, deadline, tally).await?;
+                let mut chunks = self.chunks(env, &query, deadline, tally).await?;
                 let mut notice = None;
+                let mut reads = Reads::default();
                 let error = loop {
                     match chunks.next().await {
                         Ok(ResultChunk::Head(shape)) if !has_head => {
@@ -77,10 +80,11 @@ impl Queries {
                                 out.emit(Event::Rows(rows)).await;
                             }
                         }
+                        Ok(ResultChunk::Reads(patterns)) => patterns.iter().for_each(|pattern| reads.record(pattern)),
                         Ok(ResultChunk::End { facts, mut plan }) => {
                             returned.end()?;
                             plan.iter_mut().take(1).for_each(|root| root.traffic = tally.take_traffic());
-                            out.emit(Event::End(Summary { facts, plan, notice, ..Summary::default() })).await;
+                            out.emit(Event::End(Summary { facts, plan, reads, notice })).await;
                             return Ok(());
                         }
                         Ok(ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. }) => {}
@@ -101,15 +105,16 @@ impl Queries {
 
     async fn chunks<'a>(
         &'a self,
+        env: &'a Env,
         query: &Whole<'a>,
         deadline: Instant,
         tally: &'a Tally,
     ) -> Result<Chunks<'a>, CallError> {
-        let fanout = &*self.sources.fanout;
+        let fanout = &*self.fanout;
         let (views, page): (Vec<_>, Vec<_>) = fanout.ask(query, deadline, tally).await?.found.into_iter().unzip();
         let view = views.into_iter().flatten().next().and_then(|node| fanout.views().find(&node));
         let pass = view.as_ref().map(|view| query.exposure.resume(&view.node));
-        Ok(Chunks { env: &self.env, fanout, view, pass, page: page.into_iter(), deadline, tally })
+        Ok(Chunks { env, fanout, view, pass, page: page.into_iter(), deadline, tally })
     }
 }
 

@@ -11,6 +11,7 @@
 //! still commit it. So the answer says that nothing was appended, and callers that must rule this out can use up the id.
 
 mod count;
+mod in_view;
 mod large;
 mod notice;
 mod plan;

@@ -5,7 +5,9 @@ use super::unwritten::end_of_step;
 use super::{Asked, Updates, count, invalid_term};
 use crate::admit::Admitted;
 use crate::write::{PlannedWrite, Privilege, Sender};
-use beam_engine::{ChangedFacts, Changes, Large, Limits, QueryError, Resources, UnusableValues, Update, plan_update};
+use beam_engine::{
+    ChangedFacts, Changes, Large, Limits, QueryError, Resources, UnusableValues, Update, plan_update_in,
+};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Bulk};
@@ -150,8 +152,10 @@ impl Updates {
         let takes_bulks = limits.entry_facts_max.is_some();
         let source = Lookups { exposure: Some(exposure), ..source };
         let choices = update.choices(options.union_default_graph, options.infer);
+        let views = &self.in_view(request, exposure, &source);
         let plan = |settings: QuerySettings| {
-            let planning = plan_update(update, &source, choices.apply(settings, limits.clone()), &self.env);
+            let planning =
+                plan_update_in(Some(views), update, &source, choices.apply(settings, limits.clone()), &self.env);
             planning.map(move |changes| Ok((changes.map_err(refusal)?, settings))).boxed()
         };
         let planning = match choices.need_settings() {
@@ -284,9 +288,5 @@ fn is_short(Large { planned, maps }: &Large, limits: &Limits) -> bool {
 }
 
 pub(crate) fn refusal(error: QueryError) -> CallError {
-    match error {
-        // A term that no fact can hold has the same code whether it is computed or written.
-        QueryError::Limit(what) => CallError::never(Code::TooLarge, format!("the update is too large: {what}")),
-        error => error.into(),
-    }
+    error.in_update().into()
 }

@@ -9,9 +9,11 @@
 //! pattern becomes a subquery that [runs once](Runs).
 
 use super::Compiler;
+use super::definitions::Definition;
 use super::formulas::Constant;
+use super::templates::Reruns;
 use crate::context::kept::Runs;
-use crate::plan::{Action, Consumer, Join, Mode, Modifier, Node, Role, Step, Subquery};
+use crate::plan::{Action, Consumer, Join, Modifier, Node, Role, Step, Subquery};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use std::collections::BTreeMap;
@@ -38,6 +40,8 @@ pub struct Block {
     pub volatile: bool,
     /// The variables to which BIND or VALUES gives the same term in all rows.
     pub constants: BTreeMap<Var, Constant>,
+    /// The variables that BIND has computed from one which every row binds.
+    pub definitions: BTreeMap<Var, Definition>,
 }
 
 impl Block {
@@ -47,13 +51,22 @@ impl Block {
 
     /// Whether a hint may bind a variable before the steps that do.
     pub fn may_bind_early(&self, var: Var) -> bool {
-        self.certain.contains(var) && !self.sensitive.contains(var)
+        let is_origin = || self.definitions.values().any(|definition| definition.var == var);
+        (self.certain.contains(var) || is_origin()) && !self.sensitive.contains(var)
     }
 
     /// What is known of its rows, without its steps.
     pub fn outline(&self) -> Block {
         let [certain, maybe, sensitive] = [&self.certain, &self.maybe, &self.sensitive].map(Bits::clone);
-        Block { steps: Vec::new(), constants: BTreeMap::new(), certain, maybe, sensitive, ..*self }
+        Block {
+            steps: Vec::new(),
+            constants: BTreeMap::new(),
+            definitions: BTreeMap::new(),
+            certain,
+            maybe,
+            sensitive,
+            ..*self
+        }
     }
 
     /// Joins a block, if neither is sensitive to what the other binds.
@@ -67,6 +80,7 @@ impl Block {
         self.reads_graph |= other.reads_graph;
         self.volatile |= other.volatile;
         self.constants.extend(other.constants);
+        self.definitions.extend(other.definitions);
     }
 }
 
@@ -105,10 +119,11 @@ impl Compiler<'_> {
         if step.is_volatile() {
             step.after = self.recent(block.steps.len()).collect();
             block.volatile = true;
-        } else if block.volatile && matches!(step.action, Action::Correlated { mode: Mode::Optional, .. }) {
+        } else if block.volatile && matches!(step.action, Action::Correlated { mode, .. } if mode.joins()) {
             step.after |= &self.recent(block.steps.len()).filter(|i| block.steps[*i].is_volatile()).collect();
         }
         block.sensitive |= &(reads & &uncertain);
+        block.forget_functions(&step.binds);
         block.maybe |= &step.binds;
         block.steps.push(step);
     }
@@ -211,8 +226,14 @@ impl Compiler<'_> {
         let outline = Block { sensitive, volatile: false, ..block.outline() };
         let input = self.node(block);
         let node = Box::new(modify(self, input));
-        if matches!(*node, Node::Modified { modifier: Modifier::Slice { .. }, .. }) && outline.sensitive.is_empty() {
+        let is_sliced = matches!(*node, Node::Modified { modifier: Modifier::Slice { .. }, .. });
+        if is_sliced && outline.sensitive.is_empty() {
             runs = Runs::Once;
+        }
+        match runs {
+            Runs::AsNeeded if is_sliced => self.reruns = Reruns::Differ,
+            Runs::AsNeeded => {}
+            Runs::Once | Runs::OnceForEachOuterRow => self.reruns = self.reruns.max(Reruns::AgreeIfSettled),
         }
         self.subquery(outline, Subquery { node, pushable, forced, role, runs })
     }
@@ -234,6 +255,7 @@ impl Compiler<'_> {
         let mentions = mentions_of(&steps);
         self.owe(size_of::<Join>() + mentions.heap_bytes());
         steps.shrink_to_fit();
+        let has_observer = !self.observers.is_empty() && steps.iter().any(|step| self.has_observer(step));
         Join {
             number: self.number(),
             mentions,
@@ -241,6 +263,8 @@ impl Compiler<'_> {
             steps,
             releases: false,
             consumer: Consumer::Any,
+            is_set: false,
+            has_observer,
             is_part: false,
             nearest: Vec::new(),
             choices: Default::default(),

@@ -3,14 +3,16 @@
 
 use super::Compiler;
 use super::block::Block;
+use super::definitions::Definition;
 use super::formulas::Constant;
 use crate::Result;
+use crate::rows::batch::Var;
 use crate::rows::values::{IdRange, IdRanges, Scalar};
 use beam_sparql::algebra::{Expression as E, Operator};
 use beam_wire::TermId;
 use beam_wire::term::{Family, InlineValue, Timestamp};
+use oxrdf::NamedNode;
 use oxrdf::vocab::xsd;
-use oxrdf::{NamedNode, Variable};
 use std::collections::BTreeMap;
 
 /// The work of an operand, and of a range.
@@ -27,16 +29,20 @@ const NUMBERS: &[Family] = &[Family::Integer, Family::Decimal, Family::Float, Fa
 const INSTANTS: &[Family] = &[Family::DateTime, Family::Date, Family::Other];
 
 /// In every row that passes a filter, each of these variables has a term of its ranges.
-type Demands<'e> = BTreeMap<&'e Variable, Vec<IdRange>>;
+pub type Demands = BTreeMap<Var, Vec<IdRange>>;
 
 impl Compiler<'_> {
-    pub(super) fn demands<'e>(&mut self, block: &Block, condition: &'e E) -> Result<Demands<'e>> {
+    pub(super) fn demands(&mut self, block: &Block, condition: &E) -> Result<Demands> {
+        let origin = |this: &mut Self, variable| {
+            let var = this.var(variable);
+            block.definitions.get(&var).filter(|found| found.function.is_none()).map_or(var, |found| found.var)
+        };
         let mut all = Demands::new();
         match (condition, condition.as_call()) {
             (E::And(operands), _) => {
                 for operand in operands {
                     for (variable, mut ranges) in self.demands(block, operand)? {
-                        if let Some(known) = all.remove(variable) {
+                        if let Some(known) = all.remove(&variable) {
                             self.meter.spend(OPERAND_STEPS * known.len())?;
                             ranges =
                                 IdRanges::from_iter(known).intersection(&ranges.into_iter().collect()).iter().collect();
@@ -55,22 +61,21 @@ impl Compiler<'_> {
             }
             (_, Some(("sameTerm", [E::Variable(variable), other] | [other, E::Variable(variable)]))) => {
                 let forms = |constant: Constant| constant.value.id().into_iter().chain([constant.term]);
-                all.extend(
-                    self.folded(other)?.map(|constant| (variable, forms(constant).map(IdRange::only).collect())),
-                );
+                let var = origin(self, variable);
+                all.extend(self.folded(other)?.map(|constant| (var, forms(constant).map(IdRange::only).collect())));
             }
             (_, Some(("STRSTARTS", [E::Variable(variable), E::Literal(start)]))) => {
                 let bounds = around(start.value().as_bytes());
                 let texts = [Family::String, Family::LangString]
                     .into_iter()
                     .flat_map(|family| IdRange::between(family, bounds));
-                all.insert(variable, texts.collect());
+                all.insert(origin(self, variable), texts.collect());
             }
             (_, Some(("isNUMERIC", [E::Variable(variable)]))) => {
-                all.insert(variable, NUMBERS.iter().copied().flat_map(IdRange::of_family).collect());
+                all.insert(origin(self, variable), NUMBERS.iter().copied().flat_map(IdRange::of_family).collect());
             }
             (_, Some((test, [E::Variable(variable)]))) => {
-                all.extend(IdRange::of_test(test).map(|range| (variable, vec![range])))
+                all.extend(IdRange::of_test(test).map(|range| (origin(self, variable), vec![range])))
             }
             _ => {}
         }
@@ -79,11 +84,7 @@ impl Compiler<'_> {
     }
 
     /// What each of some alternatives demands.
-    fn any_of<'e>(
-        &mut self,
-        alternatives: &'e [E],
-        demands: impl Fn(&mut Self, &'e E) -> Result<Demands<'e>>,
-    ) -> Result<Demands<'e>> {
+    fn any_of(&mut self, alternatives: &[E], demands: impl Fn(&mut Self, &E) -> Result<Demands>) -> Result<Demands> {
         let Some((first, others)) = alternatives.split_first() else { return Ok(Demands::new()) };
         let mut all = demands(self, first)?;
         for alternative in others {
@@ -99,12 +100,8 @@ impl Compiler<'_> {
     }
 
     /// What a comparison demands, if its right side is constant, and its left side is a variable or a simple function of one.
-    fn compared<'e>(&mut self, block: &Block, left: &'e E, operator: Operator, right: &E) -> Result<Demands<'e>> {
-        let (function, variable) = match (left, left.as_call()) {
-            (E::Variable(variable), _) => (None, variable),
-            (_, Some((function @ ("YEAR" | "LANG" | "STR"), [E::Variable(variable)]))) => (Some(function), variable),
-            _ => return Ok(Demands::new()),
-        };
+    fn compared(&mut self, block: &Block, left: &E, operator: Operator, right: &E) -> Result<Demands> {
+        let Some(Definition { function, var }) = self.definition(block, left) else { return Ok(Demands::new()) };
         let constant = match right {
             E::Variable(other) => block.constants.get(&self.var(other)).copied(),
             _ => self.folded(right)?,
@@ -122,7 +119,7 @@ impl Compiler<'_> {
             }
             _ => None,
         };
-        Ok(ranges.map(|ranges| (variable, ranges)).into_iter().collect())
+        Ok(ranges.map(|ranges| (var, ranges)).into_iter().collect())
     }
 }
 

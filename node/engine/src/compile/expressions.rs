@@ -52,6 +52,13 @@ impl Compiler<'_> {
         self.add_expression(block, expression, Bits::default(), Action::Filter)
     }
 
+    /// Adds a filter that the compiler has made, without any hint.
+    pub(super) fn plain_filter(&mut self, block: &mut Block, condition: &E, label: &str) -> Result<()> {
+        let mut expression = self.expression(block, condition, Wanted::Value)?;
+        expression.label = self.label(&label);
+        self.add_expression(block, expression, Bits::default(), Action::Filter)
+    }
+
     /// None unless the sides can come from different rows.
     fn equality(&mut self, [a, b]: [&E; 2]) -> Result<Option<Box<Equality>>> {
         if !self.optimizes(Optimization::EquiJoin) || self.cx.setup.site.lacks_terms() {
@@ -81,7 +88,12 @@ impl Compiler<'_> {
     pub(super) fn bind(&mut self, block: &mut Block, var: Var, source: &E) -> Result<()> {
         block.constants.extend(self.folded(source)?.map(|constant| (var, constant)));
         let expression = self.expression(block, source, Wanted::Term)?;
-        self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))
+        let is_new = !block.maybe.contains(var);
+        self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))?;
+        if is_new {
+            self.define(block, var, source);
+        }
+        Ok(())
     }
 
     /// A variable that has the value of an expression.
@@ -115,7 +127,7 @@ impl Compiler<'_> {
         let mut uses = Uses::default();
         let code = self.code(block, &mut uses, source)?;
         let formula = if self.optimizes(Optimization::Kernels) { self.formula(source, wanted)? } else { None };
-        let can_travel = self.cx.setup.site.combines_patterns() && !uses.is_local;
+        let can_travel = self.cx.setup.site.sends_fragments() && !uses.is_local;
         let for_views =
             can_travel.then(|| filter_text(source, self.now.as_ref(), |variable| self.scope[variable])).flatten();
         self.meter.take(for_views.as_ref().map_or(0, |expression| expression.text.len()))?;

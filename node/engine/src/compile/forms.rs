@@ -1,5 +1,6 @@
 //! The plans of CONSTRUCT and DESCRIBE, which make facts of the rows of their patterns.
 
+use super::patterns::vars_of;
 use super::{Block, Compiler};
 use crate::Result;
 use crate::plan::{Modifier, Node};
@@ -27,6 +28,7 @@ impl Compiler<'_> {
 
         let (vars, triple, adds_incoming) = (block.maybe.clone(), facts.all_vars(), peer == Some(Peer::Rdf4j));
         let input = self.node(block);
+        let input = self.as_set(input);
         let described = self.modified(input, Modifier::Describe { vars, facts, adds_incoming });
         Ok((if adds_incoming { self.distinct_facts(described, &triple) } else { described }, triple))
     }
@@ -70,8 +72,18 @@ impl Compiler<'_> {
             self.settle()?;
         }
         let input = self.node(block);
+        let input = self.for_templates(input, templates.iter().map(|slots| vars_of(slots)));
         let triples = self.modified(input, Modifier::Construct { templates, fact: fact.into() });
         Ok(self.distinct_facts(triples, fact))
+    }
+
+    /// The distinct rows that the triples of an update need, given the variables of each.
+    pub(super) fn rows_of_update(&mut self, block: Block, templates: &[Vec<Variable>], columns: &[Var]) -> Node {
+        let vars = |variables: &Vec<Variable>| variables.iter().map(|variable| self.var(variable)).collect::<Bits>();
+        let templates = Vec::from_iter(templates.iter().map(vars));
+        let input = self.node(block);
+        let rows = self.for_templates(input, templates.into_iter());
+        self.distinct_facts(rows, columns)
     }
 
     fn distinct_facts(&mut self, facts: Node, vars: &[Var]) -> Node {

@@ -25,8 +25,11 @@ impl Compiler<'_> {
     /// Returns whether the estimates of the block now include the filter.
     pub(super) fn add_hints(&mut self, block: &mut Block, condition: &E) -> Result<bool> {
         let mut is_estimated = false;
-        for (variable, ranges) in self.demands(block, condition)? {
-            let var = self.var(variable);
+        let demands = self.demands(block, condition)?;
+        if demands.is_empty() && self.optimizes(Optimization::Alternatives) {
+            self.add_alternatives(block, condition)?;
+        }
+        for (var, ranges) in demands {
             is_estimated |= self.add_demand(block, var, ranges.into_iter().collect())?;
         }
         if let E::Compare(Operator::Less | Operator::Greater, operands) = condition
@@ -44,10 +47,7 @@ impl Compiler<'_> {
         if self.optimizes(Optimization::EqualVariables) {
             self.add_copies(block, condition);
         }
-        if self.optimizes(Optimization::TextFilters)
-            && !self.cx.setup.site.lacks_terms()
-            && !self.cx.setup.site.has_read_set()
-        {
+        if self.optimizes(Optimization::TextFilters) && !self.cx.setup.site.lacks_terms() {
             self.add_candidates(block, condition)?;
         }
         Ok(is_estimated)
@@ -77,13 +77,20 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    fn add_demand(&mut self, block: &mut Block, var: Var, mut ranges: IdRanges) -> Result<bool> {
+    /// Leaves only IRIs and blank nodes in the ranges of a variable that is a subject, a predicate or a graph.
+    pub(super) fn possible(&self, block: &Block, var: Var, mut ranges: IdRanges) -> IdRanges {
         let recent = self.recent(block.steps.len());
-        if triples(&block.steps[recent.clone()])
+        if triples(&block.steps[recent])
             .any(|triple| triple.slots[..2].iter().chain(&triple.graph).any(|slot| *slot == Slot::Var(var)))
         {
             ranges = ranges.intersection(&["isIRI", "isBLANK"].into_iter().filter_map(IdRange::of_test).collect());
         }
+        ranges
+    }
+
+    fn add_demand(&mut self, block: &mut Block, var: Var, ranges: IdRanges) -> Result<bool> {
+        let recent = self.recent(block.steps.len());
+        let ranges = self.possible(block, var, ranges);
         let are_single = ranges.iter().all(|range| range.first == range.last);
         if are_single && block.may_bind_early(var) && self.optimizes(Optimization::Constants) {
             let ids = self.cx.ids.number(ranges.iter().map(|range| range.first))?;
@@ -131,11 +138,7 @@ impl Compiler<'_> {
     /// Adds the distinct values that the patterns of an EXISTS have for the variables around it, so that the join can begin there.
     pub(super) fn add_leading_exists(&mut self, block: &mut Block, inner: &Block) -> Result<()> {
         let is_small = block.steps.len().max(inner.steps.len()) <= LEADING_STEPS_MAX;
-        if !is_small
-            || !self.optimizes(Optimization::LeadingExists)
-            || self.cx.setup.site.has_read_set()
-            || !self.each_graph.is_empty()
-        {
+        if !is_small || !self.optimizes(Optimization::LeadingExists) || !self.each_graph.is_empty() {
             return Ok(());
         }
         // The views decide how to begin a fragment.
@@ -143,7 +146,7 @@ impl Compiler<'_> {
         let branches = || inner.steps.iter().flat_map(few_branches);
         let mut all = triples(&inner.steps).chain(branches().flat_map(|branch| triples(&branch.steps)));
         let searches = |step: &Step| matches!(&step.action, Action::Provider(provider) if SpatialPattern::of(&**provider).is_some());
-        if self.cx.setup.site.combines_patterns() && all.all(is_in_star) && !inner.steps.iter().any(searches) {
+        if self.cx.setup.site.sends_fragments() && all.all(is_in_star) && !inner.steps.iter().any(searches) {
             return Ok(());
         }
         let mut patterns = self.patterns_and_tables(&inner.steps)?;
@@ -207,7 +210,7 @@ impl Compiler<'_> {
     }
 }
 
-fn add_hint(block: &mut Block, steps: impl IntoIterator<Item = Step>) {
+pub fn add_hint(block: &mut Block, steps: impl IntoIterator<Item = Step>) {
     block.steps.extend(steps.into_iter().map(|step| Step { is_hint: true, ..step }));
 }
 

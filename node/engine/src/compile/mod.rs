@@ -3,7 +3,9 @@
 //! SPARQL defines its operators bottom-up; the engine passes bindings sideways and reorders steps. [`block`] keeps track of where that
 //! makes no difference.
 
+mod alternatives;
 mod block;
+mod definitions;
 mod demands;
 mod exists;
 mod expressions;
@@ -25,6 +27,7 @@ mod providers;
 mod relations;
 mod required;
 mod spatial;
+mod templates;
 mod vocabulary;
 
 use crate::Result;
@@ -57,6 +60,7 @@ use partitioned::Sending;
 use preceding::Preceding;
 use std::fmt::{self, Display, Write};
 use std::sync::Arc;
+use templates::Reruns;
 
 /// The work of adding a step or a variable to the plan, and of numbering a constant, in nanoseconds.
 const OPERATOR_STEPS: usize = 500;
@@ -119,7 +123,7 @@ async fn compile_with(cx: &mut Context<'_>, query: &Query, candidates: &Candidat
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
     cx.setup.batch_rows = rows_for(cx, compiled.names.len());
-    cx.setup.reads_all = waits_for_all(&compiled.root);
+    cx.setup.reads_all = waits_for_all(&compiled.root) || cx.setup.templates.is_some();
     cx.setup.has_limit = matches!(compiled.root, Node::Modified { modifier: Modifier::Slice { .. }, .. })
         || matches!(compiled.shape, Shape::Boolean(_));
     if let [only] = &mut triples[..] {
@@ -165,6 +169,7 @@ struct Compiler<'a> {
     /// See [`Compiled::incoming`].
     incoming: Vec<Option<TermId>>,
     sending: Sending,
+    reruns: Reruns,
     /// The filters so far that a text index may serve.
     probes: Vec<Probe>,
     candidates: &'a Candidates,
@@ -200,6 +205,7 @@ impl<'a> Compiler<'a> {
             triples: Vec::new(),
             incoming: Vec::new(),
             sending: Sending::IfPartitioned,
+            reruns: Reruns::Agree,
             probes: Vec::new(),
             candidates: &[],
             spatial_predicates: &[],
@@ -226,11 +232,17 @@ impl<'a> Compiler<'a> {
                 let block = self.pattern(pattern)?;
                 let variables = pattern.projected();
                 let shape = Shape::Solutions { variables: variables.iter().map(|v| v.as_str().into()).collect() };
-                (self.ordered(block), shape, variables.iter().map(|variable| self.var(variable)).collect())
+                let columns = Vec::from_iter(variables.iter().map(|variable| self.var(variable)));
+                let root = match &self.cx.setup.templates {
+                    Some(templates) => self.rows_of_update(block, templates, &columns),
+                    None => self.ordered(block),
+                };
+                (root, shape, columns)
             }
             Form::Ask => {
                 let block = self.pattern(pattern)?;
-                let mut node = self.node(block);
+                let node = self.node(block);
+                let mut node = self.as_set(node);
                 self.limit_services(&mut node, 1);
                 (node, Shape::Boolean(false), Vec::new())
             }

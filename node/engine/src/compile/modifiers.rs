@@ -3,13 +3,14 @@
 use super::block::Block;
 use super::exists::Outer;
 use super::partitioned::Sending;
+use super::templates::Reruns;
 use super::{Compiler, is_ordered};
 use crate::algebra::rewrite::{Optimization, instead_of_function};
 use crate::plan::expression::{Code, FilterText};
 use crate::plan::{Aggregation, Consumer, Function, Group, Modifier, Node, Partial, Sort};
 use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
-use beam_functions::{Aggregate, SpatialAggregate};
+use beam_functions::Aggregate;
 use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
 use beam_wire::mutant::{Mutant, is_mutated};
 use oxrdf::Variable;
@@ -61,6 +62,7 @@ impl Compiler<'_> {
         let vars = &block.maybe | &self.each_graph;
         Ok(self.sealed(block, &vars.clone(), |this, input| {
             let ordered = is_ordered(&input);
+            let input = this.as_set(input);
             this.modified(input, Modifier::Distinct { vars, ordered })
         }))
     }
@@ -87,8 +89,13 @@ impl Compiler<'_> {
         } else {
             self.pattern_by_itself(inner)?
         };
+        let is_for_each_row = block.mentions().meets(&self.outer.maybe) && self.each_graph.is_empty();
         Ok(self.sealed(block, &Bits::default(), |this, input| {
             let mut input = this.repeatable(input);
+            // The slices of many outer rows are then taken together.
+            if is_for_each_row && input.has_all_rows_of_join() && !this.cx.setup.site.lacks_terms() {
+                return this.modified(input, Modifier::Slice { skip, take });
+            }
             this.limit_services(&mut input, skip.saturating_add(take));
             if this.optimizes(Optimization::TopK)
                 && let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input
@@ -163,13 +170,16 @@ impl Compiler<'_> {
         Ok(self.sealed(block, &group.keys.clone(), |this, input| {
             // Even a sum depends on the order of its rows, if they have floating-point numbers.
             let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
+            this.reruns = if only_counts { this.reruns } else { Reruns::Differ };
+            let is_set = group.aggregates.iter().all(Aggregation::ignores_repeats);
+            let input = if is_set { this.as_set(input) } else { input };
             let mut input = if only_counts { input } else { this.repeatable(input) };
             let picks_by_order = |aggregate: &Aggregation| {
                 matches!(aggregate.function, Function::Sample | Function::Other(Aggregate::GroupConcat(_)))
             };
             group.depends_on_order = group.aggregates.iter().any(picks_by_order) && !is_ordered(&input);
             if let Node::Join(join) = &mut input
-                && this.cx.setup.site.combines_patterns()
+                && this.cx.setup.site.sends_fragments()
             {
                 join.set_consumer(this.partials(&mut group));
             }
@@ -226,12 +236,12 @@ fn function(name: &AggregateFunction) -> Result<Function> {
         AggregateFunction::Max => Aggregate::Max,
         AggregateFunction::GroupConcat(separator) => Aggregate::GroupConcat(separator.clone()),
         AggregateFunction::Named(iri) => {
-            Aggregate::Spatial(SpatialAggregate::named(iri.as_str()).ok_or_else(|| unknown_aggregate(iri.as_str()))?)
+            Aggregate::named(iri.as_str()).ok_or_else(|| unknown_aggregate(iri.as_str()))?
         }
     }))
 }
 
 fn unknown_aggregate(iri: &str) -> QueryError {
-    let served = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE, GROUP_CONCAT and those of GeoSPARQL";
+    let served = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE, GROUP_CONCAT, MEDIAN, STDEV, VARIANCE and those of GeoSPARQL";
     QueryError::Unsupported(format!("unknown aggregate <{iri:.200}>: {}", instead_of_function(iri).unwrap_or(served)))
 }

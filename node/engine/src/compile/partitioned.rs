@@ -64,7 +64,7 @@ impl Compiler<'_> {
     pub(super) fn survey<'p>(&self, pattern: &'p Pattern) -> Option<Survey<'p>> {
         let cx = self.cx;
         let can_send =
-            cx.setup.site.combines_patterns() && cx.sends_centres() && matches!(self.sending, Sending::IfPartitioned);
+            cx.setup.site.sends_fragments() && cx.sends_centres() && matches!(self.sending, Sending::IfPartitioned);
         let has_fixed_graphs = self.graph.and_then(Slot::var).is_none();
         let stands_alone = has_fixed_graphs && self.preamble.is_none() && self.outer.maybe.is_empty();
         if can_send && stands_alone { Survey::of(pattern) } else { None }

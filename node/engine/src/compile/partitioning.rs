@@ -148,6 +148,7 @@ fn keeps_partitions(element: &Element, earlier: &[Element], centre: &Variable) -
     match element {
         Element::Join(pattern) | Element::Minus(pattern) => is_partitioned(pattern, centre),
         Element::Optional(pattern, conditions) => is_partitioned(pattern, centre) && can_filter(conditions, centre),
+        Element::Lateral(_) => false,
         Element::Bind(variable, expression) => {
             // The text of a BIND may only name a new variable.
             let mut is_new = true;
@@ -235,6 +236,7 @@ fn element_text(element: &Element) -> String {
     match element {
         Element::Join(pattern) => text_of(pattern),
         Element::Optional(pattern, conditions) => format!("OPTIONAL {{ {} }}", filtered_text(pattern, conditions)),
+        Element::Lateral(_) => unreachable!("it is not partitioned"),
         Element::Minus(pattern) => format!("MINUS {}", text_of(pattern)),
         Element::Bind(variable, expression) => format!("BIND({expression} AS {variable})"),
     }

@@ -119,6 +119,7 @@ impl Compiler<'_> {
             P::Alternative(parts) => {
                 parts.iter().try_for_each(|part| self.edges(path, part, states, reading, count))?
             }
+            P::Sequence(parts) if parts.is_empty() => path.edges.push(stay(states)),
             P::Sequence(parts) => {
                 let mut here = from;
                 for position in 0..parts.len() {

@@ -4,7 +4,7 @@ use super::Compiler;
 use super::block::Block;
 use super::exists::Outer;
 use crate::Result;
-use crate::algebra::rewrite::needs_each_graph;
+use crate::algebra::rewrite::{Optimization, needs_each_graph};
 use crate::context::statistics::Estimated;
 use crate::limits::rights::is_alias;
 use crate::operators::provided;
@@ -61,9 +61,10 @@ impl Compiler<'_> {
             Element::Join(pattern) => {
                 let right = self.pattern(pattern)?;
                 let is_first = block.steps.is_empty();
-                block = if is_first { right } else { self.join_blocks(block, right) };
+                block = if is_first { right } else { self.join_with_aliases(block, right) };
             }
             Element::Optional(pattern, conditions) => self.optional(&mut block, pattern, conditions)?,
+            Element::Lateral(pattern) => self.lateral(&mut block, pattern)?,
             Element::Minus(pattern) => self.minus(&mut block, pattern)?,
             Element::Bind(variable, expression) => {
                 let var = self.var(variable);
@@ -75,7 +76,7 @@ impl Compiler<'_> {
 
     fn filtered(&mut self, inner: &Pattern, conditions: &[Expression]) -> Result<Block> {
         let mut simpler = None;
-        while let Some(next) = self.with_required_geometry(simpler.as_ref().unwrap_or(inner), conditions)? {
+        while let Some(next) = self.with_required(simpler.as_ref().unwrap_or(inner), conditions)? {
             simpler = Some(next);
         }
         let mut block = self.pattern(simpler.as_ref().unwrap_or(inner))?;
@@ -92,6 +93,16 @@ impl Compiler<'_> {
         Outer { certain: left.certain, maybe: left.maybe } = take(&mut self.beside);
         filtered?;
         self.correlate(left, right, Mode::Optional)
+    }
+
+    /// The terms of each row count as constants in the pattern, as they do in that of EXISTS.
+    fn lateral(&mut self, left: &mut Block, pattern: &Pattern) -> Result<()> {
+        self.bind_graph(left)?;
+        let right = self.exists(left, pattern)?;
+        let certain = right.certain.clone();
+        self.correlate(left, right, Mode::Lateral)?;
+        left.certain |= &certain;
+        Ok(())
     }
 
     fn table(&mut self, values: &Values) -> Result<Block> {
@@ -240,12 +251,15 @@ impl Compiler<'_> {
     pub(super) fn correlate(&mut self, block: &mut Block, inner: Block, mode: Mode) -> Result<()> {
         self.bind_graph(block)?;
         let binds = match mode {
-            Mode::Optional => inner.maybe.clone(),
+            Mode::Optional | Mode::Lateral => inner.maybe.clone(),
             Mode::Exists(_) => Bits::default(),
             Mode::BindExists(var) => Bits::from_iter([var]),
         };
         let reads = inner.mentions();
-        let pattern = self.join(inner);
+        let mut pattern = self.join(inner);
+        if !mode.joins() && self.optimizes(Optimization::Sets) {
+            pattern.read_as_set();
+        }
         let tag = self.fresh();
         self.add_dependent(block, Action::Correlated { pattern, tag, mode }, &reads, binds);
         self.settle()

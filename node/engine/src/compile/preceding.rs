@@ -39,7 +39,7 @@ impl Compiler<'_> {
         let around = self.preceding.clone();
         self.preceding.certain |= &block.certain;
         self.preceding.maybe |= &block.maybe;
-        if let Element::Join(inner) | Element::Optional(inner, _) = element
+        if let Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) = element
             && self.preceding.certain != self.preceding.maybe
             && Child::Pattern(inner).is_volatile()
         {
@@ -98,6 +98,16 @@ impl Compiler<'_> {
             }
         }
         self.owed_steps += reach * (1 + open.heap_bytes());
+    }
+
+    /// Whether a step observes variables, or any step inside of it.
+    pub(super) fn has_observer(&self, step: &Step) -> bool {
+        match &step.action {
+            Action::Union(branches) => branches.iter().any(|branch| branch.has_observer),
+            Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => join.has_observer,
+            Action::Subquery(subquery) => join_below(&subquery.node).has_observer,
+            _ => self.observers.contains_key(&step.number),
+        }
     }
 
     /// The variables that a step or the steps inside of it observe; none if there is no such step.

@@ -9,7 +9,7 @@ use crate::data::site::Site;
 use crate::operators::search::TextSearch;
 use crate::operators::service::{OuterTerm, Service};
 use crate::plan::provider::{Demand, RowProvider};
-use crate::plan::{Action, Join, Mode, Node, Step};
+use crate::plan::{Action, Join, Node, Step};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
@@ -164,7 +164,7 @@ fn limit_last_step(join: &mut Join, outside: &Bits, rows: usize) {
     for step in &mut join.steps {
         let keeps_rows = match step.action {
             Action::Bind(var, _) => !bound.contains(var),
-            Action::Correlated { mode, .. } => !matches!(mode, Mode::Exists(_)),
+            Action::Correlated { mode, .. } => mode.keeps_rows(),
             _ => false,
         };
         let before = bound.clone();

@@ -1,52 +1,75 @@
-//! An OPTIONAL is a plain join if a spatial filter behind it drops the rows in which it finds nothing. An index can then serve it.
+//! An OPTIONAL is a plain join if a filter behind it drops the rows in which it finds nothing. The join can then begin with it.
 
 use super::Compiler;
 use crate::Result;
-use beam_sparql::Child;
-use beam_sparql::algebra::{Element, Expression, Function, Pattern};
+use crate::algebra::rewrite::Optimization;
+use beam_sparql::algebra::{Element, Expression, Pattern};
 use oxrdf::Variable;
 
 /// Only a group with at most so many elements is looked at.
 const ELEMENTS_MAX: usize = 64;
+/// So many variables of its filters are followed.
+const VARIABLES_MAX: usize = 32;
 
 /// The functions that have a value although an argument has none.
 const LENIENT: [&str; 3] = ["BOUND", "COALESCE", "IF"];
 
 impl Compiler<'_> {
     /// A pattern that has the same rows behind some filters, and one OPTIONAL less. None if there is none.
-    pub(super) fn with_required_geometry(
-        &mut self,
-        inner: &Pattern,
-        conditions: &[Expression],
-    ) -> Result<Option<Pattern>> {
-        let Pattern::Sequence(elements) = inner else { return Ok(None) };
-        if self.spatial_predicates.is_empty() || elements.len() > ELEMENTS_MAX {
+    pub(super) fn with_required(&mut self, inner: &Pattern, conditions: &[Expression]) -> Result<Option<Pattern>> {
+        if !self.optimizes(Optimization::RequiredOptional) || !has_optional(inner) {
             return Ok(None);
         }
+        let required = conditions.iter().flat_map(required_by_condition).take(VARIABLES_MAX).collect();
+        self.with_variables(inner, required)
+    }
 
-        let mut required = Required::default();
-        conditions.iter().for_each(|condition| required.add_condition(condition));
-        // A BIND reads only what is before it, so one pass from the end finds all.
-        for (position, element) in elements.iter().enumerate().rev() {
-            if let Element::Bind(variable, expression) = element
-                && required.variables.contains(&variable)
-                && self.only_binder(elements, variable)? == Some(position)
-            {
-                required.add(expression);
+    /// The same for the rows that bind some variables.
+    fn with_variables<'p>(&mut self, pattern: &'p Pattern, mut required: Vec<&'p Variable>) -> Result<Option<Pattern>> {
+        let elements = match pattern {
+            Pattern::Sequence(elements) if elements.len() <= ELEMENTS_MAX => elements,
+            Pattern::Filter(inner, own) => {
+                return Ok(self.with_variables(inner, required)?.map(|inner| inner.filtered(own.clone())));
             }
-        }
+            Pattern::Graph(name, inner) => {
+                required.retain(|variable| variable.as_str() != name.as_str());
+                return Ok(self
+                    .with_variables(inner, required)?
+                    .map(|inner| Pattern::Graph(name.clone(), inner.into())));
+            }
+            Pattern::Project(inner, kept) => {
+                required.retain(|variable| kept.contains(variable));
+                return Ok(self
+                    .with_variables(inner, required)?
+                    .map(|inner| Pattern::Project(inner.into(), kept.clone())));
+            }
+            _ => return Ok(None),
+        };
 
-        for variable in required.geometries.iter().chain(&required.variables) {
+        let mut visited = 0;
+        while visited < required.len().min(VARIABLES_MAX) {
+            let variable = required[visited];
+            visited += 1;
             let Some(position) = self.only_binder(elements, variable)? else { continue };
-            let Element::Optional(pattern, own) = &elements[position] else { continue };
-            if !required.geometries.contains(variable) && !Child::Pattern(pattern).calls(Function::is_spatial) {
-                continue;
-            }
-            let mut joined = elements[..position].to_vec();
-            joined.push(Element::Join(pattern.clone()));
-            if !own.is_empty() {
-                joined = vec![Element::Join(Pattern::Sequence(joined).filtered(own.clone()))];
-            }
+            let before = elements[..position].iter().cloned();
+            let mut joined = match &elements[position] {
+                Element::Optional(pattern, own) if own.is_empty() => {
+                    Vec::from_iter(before.chain([Element::Join(pattern.clone())]))
+                }
+                Element::Optional(pattern, own) => {
+                    let both = Pattern::Sequence(before.chain([Element::Join(pattern.clone())]).collect());
+                    vec![Element::Join(both.filtered(own.clone()))]
+                }
+                Element::Join(inner) if has_optional(inner) => match self.with_variables(inner, vec![variable])? {
+                    Some(simpler) => before.chain([Element::Join(simpler)]).collect(),
+                    None => continue,
+                },
+                Element::Bind(_, expression) => {
+                    required.extend(required_by_value(expression));
+                    continue;
+                }
+                _ => continue,
+            };
             joined.extend_from_slice(&elements[position + 1..]);
             return Ok(Some(Pattern::Sequence(joined)));
         }
@@ -57,7 +80,7 @@ impl Compiler<'_> {
     fn only_binder(&mut self, elements: &[Element], variable: &Variable) -> Result<Option<usize>> {
         let mut visited = 0;
         let mut may_bind = |element: &Element| match element {
-            Element::Join(pattern) | Element::Optional(pattern, _) => {
+            Element::Join(pattern) | Element::Optional(pattern, _) | Element::Lateral(pattern) => {
                 let mut is_mentioned = false;
                 pattern.variables(&mut |own| {
                     visited += 1;
@@ -76,36 +99,44 @@ impl Compiler<'_> {
     }
 }
 
-/// The variables without which a condition cannot be true, and those of them that are read as geometries.
-#[derive(Default)]
-struct Required<'e> {
-    variables: Vec<&'e Variable>,
-    geometries: Vec<&'e Variable>,
+/// Whether an OPTIONAL is among the parts of a group, or of the groups that it joins.
+fn has_optional(pattern: &Pattern) -> bool {
+    match pattern {
+        Pattern::Sequence(elements) => elements.iter().any(|element| match element {
+            Element::Join(inner) => has_optional(inner),
+            other => matches!(other, Element::Optional(..)),
+        }),
+        Pattern::Filter(inner, _) | Pattern::Graph(_, inner) | Pattern::Project(inner, _) => has_optional(inner),
+        _ => false,
+    }
 }
 
-impl<'e> Required<'e> {
-    fn add_condition(&mut self, condition: &'e Expression) {
-        match condition {
-            Expression::And(parts) => parts.iter().for_each(|part| self.add_condition(part)),
-            other => self.add(other),
+/// Some variables without which a condition cannot be true.
+fn required_by_condition(condition: &Expression) -> Vec<&Variable> {
+    match (condition, condition.as_call()) {
+        (Expression::And(parts), _) => parts.iter().flat_map(required_by_condition).take(VARIABLES_MAX).collect(),
+        (Expression::Or(parts), _) => {
+            let common = |all: Vec<_>, own: Vec<_>| all.into_iter().filter(|variable| own.contains(variable)).collect();
+            parts.iter().map(required_by_condition).reduce(common).unwrap_or_default()
         }
+        (Expression::In(operand, _), _) => required_by_value(operand),
+        (_, Some(("BOUND", [Expression::Variable(variable)]))) => vec![variable],
+        _ => required_by_value(condition),
     }
+}
 
-    /// Adds the variables without which an expression has no value.
-    fn add(&mut self, expression: &'e Expression) {
-        match expression {
-            Expression::Variable(variable) => self.variables.push(variable),
-            Expression::Compare(_, operands) => operands.iter().for_each(|operand| self.add(operand)),
-            Expression::Arithmetic(first, _) => self.add(first),
-            Expression::Call(function, arguments) if !LENIENT.contains(&function.name.as_str()) => {
-                for argument in arguments {
-                    match argument {
-                        Expression::Variable(variable) if function.is_spatial() => self.geometries.push(variable),
-                        other => self.add(other),
-                    }
-                }
-            }
-            _ => {}
+/// Some variables without which an expression has no value.
+fn required_by_value(expression: &Expression) -> Vec<&Variable> {
+    let operands: Vec<&Expression> = match expression {
+        Expression::Variable(variable) => return vec![variable],
+        Expression::Compare(_, operands) => operands.iter().collect(),
+        Expression::Arithmetic(first, rest) => rest.iter().map(|(_, operand)| operand).chain([&**first]).collect(),
+        Expression::Not(operand) | Expression::Plus(operand) | Expression::Minus(operand) => vec![operand],
+        Expression::In(operand, list) if !list.is_empty() => vec![operand],
+        Expression::Call(function, arguments) if !LENIENT.contains(&function.name.as_str()) => {
+            arguments.iter().collect()
         }
-    }
+        _ => Vec::new(),
+    };
+    operands.into_iter().flat_map(required_by_value).take(VARIABLES_MAX).collect()
 }

@@ -75,11 +75,17 @@ impl<'a> Context<'a> {
         }
     }
 
-
     /// Notes how the operator that is at work reads its rows.
     pub fn note(&self, access: &'static str) {
         if self.measures_operators() {
-            self.state.measurements.update(*lock(&self.state.measurements.current), |Measured { accesses, .. }| {
+            self.note_of(*lock(&self.state.measurements.current), access);
+        }
+    }
+
+    /// The same for the operator with a number.
+    pub fn note_of(&self, number: usize, access: &'static str) {
+        if self.measures_operators() {
+            self.state.measurements.update(number, |Measured { accesses, .. }| {
                 accesses.extend((!accesses.contains(&access)).then_some(access));
             });
         }

@@ -31,7 +31,7 @@ use crate::limits::memory::{Held, Memory};
 use crate::limits::meter::Meter;
 use crate::limits::reads::Reads;
 use crate::limits::spill::Scratch;
-use crate::limits::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
+use crate::limits::tuning::{BATCH_ROWS_PER_LOOKUP_KEY, LOCAL_KEY};
 use crate::limits::{Limits, lock};
 use crate::rows::batch::{Batch, Var, WEIGHT};
 use crate::rows::bits::Bits;
@@ -46,6 +46,7 @@ use effort::Effort;
 use kept::Kept;
 use measure::Measurements;
 use oxiri::Iri;
+use oxrdf::Variable;
 use statistics::PatternStatistics;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
@@ -136,6 +137,8 @@ pub struct Setup {
     pub batch_rows: usize,
     /// See [`Query::hash`](crate::Query).
     pub query_hash: [u8; 32],
+    /// See [`Query::templates`](crate::Query).
+    pub(crate) templates: Option<Vec<Vec<Variable>>>,
     pub(crate) site: Site,
     /// At an api node, the number of partitions, if fragments may have a [centre](Centre). Otherwise it is 1.
     pub(crate) partitions: usize,
@@ -205,7 +208,8 @@ impl<'a> Context<'a> {
             vocabulary: None,
             batch_rows: sizes.get(Size::BatchRows),
             query_hash: [0; 32],
-            site: Site::of(data, options.reads.is_some()),
+            templates: None,
+            site: Site::of(data),
             partitions: data.fragments().map_or(1, Fragments::centred_partitions),
             centre: None,
             is_confined_fragment: false,
@@ -252,6 +256,22 @@ impl<'a> Context<'a> {
     pub(crate) fn spool(&self) -> Spool {
         let QueryResources { memory, reply_memory, room, .. } = &self.resources;
         Spool::new(reply_memory.get_or_init(|| memory.for_buffer()).clone(), room.scratch.clone(), self.sizes().clone())
+    }
+
+    /// Whether the query is part of a transaction, which conflicts with writes to any key or predicate that it has read.
+    pub fn has_read_set(&self) -> bool {
+        self.state.reads.is_some()
+    }
+
+    /// Whether so much work should read by keys alone. A read set cannot tell the keys of more apart, so wider reads then cost
+    /// no further conflicts.
+    pub fn keeps_to_keys(&self, work: f64) -> bool {
+        work < self.conflict_work()
+    }
+
+    /// The work that is worth a narrower read set: that of the keys which it tells apart.
+    pub fn conflict_work(&self) -> f64 {
+        if self.has_read_set() { self.sizes().get(Size::ReadPaths) as f64 * LOCAL_KEY } else { 0.0 }
     }
 
     pub fn optimizes(&self, optimization: Optimization) -> bool {

@@ -134,7 +134,7 @@ impl PatternStatistics {
         let whole_graphs = graphs.iter().take(ESTIMATED_MAX).flatten().copied().map(whole);
         let mut asked: BTreeSet<_> = without_subject.take(ESTIMATED_MAX).chain(whole_graphs).collect();
         let all = Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any };
-        if !asked.is_empty() && (cx.setup.site.combines_patterns() || cx.setup.centre.is_some()) {
+        if !asked.is_empty() && (cx.setup.site.sends_fragments() || cx.setup.centre.is_some()) {
             asked.insert(all);
         }
         let known = ask(cx, asked).await?;

@@ -1,10 +1,12 @@
 //! Gives the batches of a query their sizes.
 
-use super::Cx;
-use crate::rows::batch::{Batch, Rows};
+use super::{Context, Cx};
+use crate::Result;
+use crate::rows::batch::{Batch, Rows, WEIGHT};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use futures::stream::TryStreamExt;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The rows to which a batch of so many columns grows.
 pub fn rows_for(cx: Cx<'_>, columns: usize) -> usize {
@@ -33,6 +35,19 @@ pub fn coalesce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, mut least: usize) -> Rows<'a
         }
         Ok(())
     }))
+}
+
+impl Context<'_> {
+    /// The next batch of a step, and how many rows were listed for it. Weights may hide that they were more than it has.
+    pub async fn next_listed(&self, rows: &mut Rows<'_>) -> Result<Option<(Batch, usize)>> {
+        let before = self.state.facts.load(Relaxed);
+        let Some(batch) = rows.try_next().await? else { return Ok(None) };
+        let facts = (self.state.facts.load(Relaxed) - before) as usize;
+        // Other threads count their facts, too.
+        let weight = batch.get(WEIGHT).map_or(batch.len, |_| batch.weights().iter().map(|own| *own as usize).sum());
+        let listed = facts.min(weight).max(batch.len);
+        Ok(Some((batch, listed)))
+    }
 }
 
 impl Batch {

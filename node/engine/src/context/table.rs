@@ -57,8 +57,13 @@ impl Table {
         other: &'a Batch,
         needed: &Bits,
     ) -> Box<dyn Iterator<Item = Batch> + Send + 'a> {
+        self.expand(cx, other, &self.find(other), needed)
+    }
+
+    /// The number of the key of each row of `other`. It is beyond all keys if the table lacks it.
+    pub fn find(&self, other: &Batch) -> Vec<u32> {
         let ranked = self.ranks.as_ref().zip(only_column(other, self.on())).map(|(ranks, ids)| ranks.find(ids));
-        self.expand(cx, other, &ranked.unwrap_or_else(|| self.keys.find(other)), needed)
+        ranked.unwrap_or_else(|| self.keys.find(other))
     }
 
     /// As [`Table::join`], if the number of each row's key is known.

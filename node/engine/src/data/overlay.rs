@@ -2,6 +2,7 @@
 
 use super::source::{FactPages, Found, Fragments, Source};
 use crate::QueryError;
+use crate::limits::reads::Reads;
 use crate::limits::rights::{includes, single};
 use crate::schema::memo::SchemaMemo;
 use beam_wire::error::CallError;
@@ -109,6 +110,31 @@ impl Planned {
         self.deletes.contains(fact) || self.clears.iter().any(|graphs| includes(*graphs, &fact.graph))
     }
 
+    /// Whether it changes nothing.
+    pub fn is_empty(&self) -> bool {
+        self.deletes.is_empty() && self.inserts.is_empty() && self.clears.is_empty()
+    }
+
+    /// Whether a change may be among the facts that a read set depends on.
+    pub(crate) fn is_in(&self, reads: &Reads) -> bool {
+        if self.is_empty() {
+            return false;
+        }
+        let (by_subject, others): (Vec<_>, Vec<_>) =
+            reads.patterns().into_iter().partition(|read| read.subject.is_some());
+        let has_deleted = |read: &Pattern| {
+            let first = Fact { subject: read.subject.expect("it has one"), ..LEAST };
+            self.deletes.range(first..).take_while(|fact| fact.subject == first.subject).any(|fact| read.matches(fact))
+        };
+        let is_cleared = |read: &Pattern| {
+            self.clears.iter().any(|cleared| single(read.graph).is_none_or(|graph| includes(*cleared, &graph)))
+        };
+
+        by_subject.iter().chain(&others).any(|read| is_cleared(read) || self.inserted(*read).next().is_some())
+            || by_subject.iter().any(has_deleted)
+            || !others.is_empty() && self.deletes.iter().any(|fact| reads.has_without_subject(fact))
+    }
+
     /// Whether a pattern with a subject may have other facts than in the source.
     pub(crate) fn may_change_subject(&self, pattern: Pattern) -> bool {
         let first = Fact { subject: pattern.subject.expect("the pattern has a subject"), ..LEAST };
@@ -210,8 +236,7 @@ impl Source for Overlay<'_> {
     }
 
     fn fragments(&self) -> Option<&dyn Fragments> {
-        let Planned { deletes, inserts, clears, .. } = self.changes;
-        self.source.fragments().filter(|_| deletes.is_empty() && inserts.is_empty() && clears.is_empty())
+        if self.changes.is_empty() { self.source.fragments() } else { None }
     }
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {

@@ -15,19 +15,13 @@ pub enum Site {
     Api {
         /// Views run fragments and traversals, and have statistics. False if a view is too old, or if an update reads its own changes.
         has_fragments: bool,
-        /// The query is part of a transaction, which conflicts with writes to any key or predicate that it has read.
-        has_read_set: bool,
     },
 }
 
 impl Site {
     /// The site of a whole query over some data.
-    pub fn of(data: &dyn Data, has_read_set: bool) -> Site {
-        if data.dictionary().is_none() {
-            return Site::Api { has_fragments: data.fragments().is_some(), has_read_set };
-        }
-        assert!(!has_read_set, "joins with adjacency lists do not record their keys");
-        Site::View
+    pub fn of(data: &dyn Data) -> Site {
+        if data.dictionary().is_some() { Site::View } else { Site::Api { has_fragments: data.fragments().is_some() } }
     }
 
     /// Whether the facts are on this node, with counters and adjacency lists.
@@ -41,15 +35,6 @@ impl Site {
     }
 
     pub fn sends_fragments(self) -> bool {
-        matches!(self, Site::Api { has_fragments: true, .. })
-    }
-
-    pub fn has_read_set(self) -> bool {
-        matches!(self, Site::Api { has_read_set: true, .. })
-    }
-
-    /// Whether views get several patterns at once, as a star or a traversal. A read set needs the keys of each pattern instead.
-    pub fn combines_patterns(self) -> bool {
-        self.sends_fragments() && !self.has_read_set()
+        matches!(self, Site::Api { has_fragments: true })
     }
 }

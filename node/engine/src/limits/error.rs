@@ -53,6 +53,16 @@ impl QueryError {
         matches!(self, QueryError::Syntax { .. } | QueryError::Invalid(_) | QueryError::Unsupported(_))
     }
 
+    /// The same error in an update. A term that no fact can hold has one code, whether it is computed or written.
+    pub fn in_update(self) -> QueryError {
+        match self {
+            QueryError::Limit(what) => {
+                CallError::never(Code::TooLarge, format!("the update is too large: {what}")).into()
+            }
+            other => other,
+        }
+    }
+
     /// A triple term is nested deeper than facts and results allow.
     pub(crate) fn too_deep() -> QueryError {
         QueryError::Invalid(format!("{}: refer to the inner triple by a reifier", beam_wire::term::TermError::Depth))

@@ -25,6 +25,10 @@ use tokio::time::Instant;
 use unusable::UnusableValues;
 use web::Web;
 
+/// The stack of threads that run queries. The engine recurses as deep as the parser lets brackets nest, and without optimisation its
+/// frames are several times larger.
+pub const STACK_BYTES: usize = if cfg!(debug_assertions) { 64 << 20 } else { 16 << 20 };
+
 /// The memory of one query, unless it is configured.
 pub const MEMORY_BYTES: usize = 512 << 20;
 

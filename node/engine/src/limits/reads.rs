@@ -13,7 +13,7 @@ use super::rights::{Rights, single};
 use beam_wire::TermId;
 use beam_wire::command::{AccessPath, READS_MAX};
 use beam_wire::env::{Size, Sizes};
-use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::graphs::only;
 use beam_wire::message::scope::GRAPHS_MAX;
 use beam_wire::settings::RESERVED;
@@ -52,6 +52,21 @@ pub struct Reads {
 struct Read {
     path: AccessPath,
     graph: Option<TermId>,
+}
+
+impl Read {
+    fn pattern(self) -> Pattern {
+        let (subject, predicate, object) = match self.path {
+            AccessPath::SubjectPredicateObject(s, p, o) => (Some(s), Some(p), Some(o)),
+            AccessPath::SubjectPredicate(s, p) => (Some(s), Some(p), None),
+            AccessPath::PredicateObject(p, o) => (None, Some(p), Some(o)),
+            AccessPath::Subject(s) => (Some(s), None, None),
+            AccessPath::Predicate(p) => (None, Some(p), None),
+            AccessPath::Object(o) => (None, None, Some(o)),
+            AccessPath::Graph(_) | AccessPath::Everything => (None, None, None),
+        };
+        Pattern { subject, predicate, object, graph: self.graph.map_or(GraphPattern::Any, only) }
+    }
 }
 
 const EVERYTHING: Read = Read { path: AccessPath::Everything, graph: None };
@@ -121,6 +136,38 @@ impl Reads {
         let mut paths = Vec::from_iter(other.paths.iter().copied());
         paths.sort_by_cached_key(|read| (read.graph, read.path.hash()));
         paths.into_iter().for_each(|read| self.add(read));
+    }
+
+    /// A pattern for each access path, in the same order in each run. Recording these gives the same read set.
+    pub fn patterns(&self) -> Vec<Pattern> {
+        let mut patterns = Vec::from_iter(self.paths.iter().map(|read| read.pattern()));
+        patterns.sort_unstable();
+        patterns
+    }
+
+    /// Whether an access path without a subject contains a fact.
+    pub(crate) fn has_without_subject(&self, fact: &Fact) -> bool {
+        let Fact { predicate, object, graph, .. } = *fact;
+        let paths = [
+            AccessPath::PredicateObject(predicate, object),
+            AccessPath::Predicate(predicate),
+            AccessPath::Object(object),
+            AccessPath::Everything,
+        ];
+        paths
+            .into_iter()
+            .any(|path| [None, Some(graph)].into_iter().any(|graph| self.paths.contains(&Read { path, graph })))
+    }
+
+    /// Whether recording a pattern would add nothing, because it has that very access path.
+    pub(crate) fn has(&self, pattern: &Pattern) -> bool {
+        let read = Read { path: access_path(pattern), graph: single(pattern.graph) };
+        self.paths.contains(&read) || self.paths.contains(&EVERYTHING)
+    }
+
+    /// The access paths that it tells apart.
+    pub(crate) fn paths_max(&self) -> usize {
+        self.paths_max
     }
 
     /// Whether a caller with these rights may read all that it has.

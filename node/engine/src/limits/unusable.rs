@@ -17,6 +17,8 @@ struct Met {
     keys: HashSet<u64>,
     /// The value with the least key, so that the example does not depend on the order of the rows.
     example: Option<Unusable>,
+    /// What views have met, of which only the count is known.
+    in_views: Option<UnusableGeometries>,
 }
 
 impl UnusableValues {
@@ -30,10 +32,19 @@ impl UnusableValues {
         }
     }
 
+    /// Adds the notice of a view. Values that the request has met elsewhere then count twice.
+    pub fn add(&self, notice: &UnusableGeometries) {
+        let met = &mut *lock(&self.0);
+        let known = met.in_views.get_or_insert_with(|| UnusableGeometries { count: 0, ..notice.clone() });
+        known.count += notice.count;
+    }
+
     /// None if all values could be used.
     pub fn notice(&self) -> Option<UnusableGeometries> {
         let met = lock(&self.0);
-        let example = met.example.as_ref()?.message.clone();
-        Some(UnusableGeometries { count: met.keys.len() as u64, example })
+        let own = met.example.as_ref().map(|example| &example.message);
+        let example = own.or(met.in_views.as_ref().map(|notice| &notice.example))?.clone();
+        let count = met.keys.len() as u64 + met.in_views.as_ref().map_or(0, |notice| notice.count);
+        Some(UnusableGeometries { count: count.min(UNUSABLE_COUNT_MAX), example })
     }
 }

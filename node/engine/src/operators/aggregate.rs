@@ -507,6 +507,7 @@ impl Aggregation {
     fn accumulated(&self) -> &'static str {
         match self.function {
             Function::Other(Aggregate::GroupConcat(_)) => "the texts of GROUP_CONCAT",
+            Function::Other(Aggregate::Statistic(_)) => "the numbers of its groups",
             Function::Other(Aggregate::Spatial(_)) => "the geometries of its groups",
             _ => "its groups",
         }

@@ -112,7 +112,7 @@ fn steps_of(cx: Cx<'_>, Place { join, pending, bound, .. }: Place<'_, '_>, vars:
     }
     let stands_alone = |step: &Step| {
         // The bound variables of a pattern become further keys. A transaction would then conflict with more writes.
-        let is_joined = step.triple().is_some() && !cx.setup.site.has_read_set();
+        let is_joined = step.triple().is_some() && !cx.has_read_set();
         (is_joined || !step.mentions.meets(bound)) && (&step.after & pending).is_subset(&steps) && !step.is_volatile()
     };
     let is_possible = steps.iter().all(|i| stands_alone(&join.steps[i]));

@@ -8,6 +8,8 @@
 use super::fragment::Star;
 use super::gather::{gather, in_parts, is_gathered, note_terms};
 use super::nested::{correlate, part};
+use super::semi_join::semi_join;
+use super::sets::{Remedy, Seen, TESTED_FANOUT, Watched};
 use super::{EquiJoin, provided, traversal};
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
@@ -25,6 +27,7 @@ use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use oxrdf::Term;
+use std::future::ready;
 
 /// A row of very many columns counts as one more row of work for so many bytes.
 const WIDE_ROW_BYTES: usize = 256;
@@ -47,8 +50,18 @@ struct Frame<'a> {
     is_sole: bool,
     /// None unless its ids are released on the way. `rows` is then the current stretch.
     scan: Option<LongScan<'a>>,
+    /// None unless there is a better way for a step that multiplies rows.
+    watched: Option<Watched>,
     /// The memory of its input.
     _held: Option<HeldBatch<'a>>,
+}
+
+impl<'a> Frame<'a> {
+    /// Rows that are no step's.
+    fn of(rows: Rows<'a>, pending: Bits) -> Frame<'a> {
+        let (parts, input, scan, watched, _held) = Default::default();
+        Frame { rows, parts, pending, input, returned: 0, is_sole: false, scan, watched, _held }
+    }
 }
 
 /// The first step of a query, if it is a scan and nothing above the join holds ids.
@@ -77,6 +90,32 @@ pub enum Routing {
     Morsel,
     /// The steps of one side of an [`EquiJoin`].
     Side,
+    /// The first steps of a [semi-join](super::semi_join).
+    Probe,
+}
+
+/// Whether a join hands its large batches to other threads. These would not see each other's rows, so a set first tries by itself
+/// whether many rows are [repeated](super::sets).
+#[derive(Clone, Copy)]
+enum Division {
+    Never,
+    Untried,
+    /// A large batch was found with so many frames, and runs here.
+    OnTrial(usize),
+    Always,
+}
+
+impl Division {
+    /// Whether a large batch is handed on, if it is found with so many frames.
+    fn divides(&mut self, depth: usize, seen: Option<&Seen>) -> bool {
+        *self = match *self {
+            Division::Untried => Division::OnTrial(depth),
+            Division::OnTrial(_) if seen.is_some_and(|seen| seen.has_paid) => Division::Never,
+            Division::OnTrial(began) if depth <= began => Division::Always,
+            same => same,
+        };
+        matches!(self, Division::Always)
+    }
 }
 
 pub enum Routed {
@@ -88,9 +127,7 @@ pub enum Routed {
 
 fn finished(routed: BoxStream<'_, Result<Routed>>) -> Rows<'_> {
     routed
-        .try_filter_map(|routed| {
-            std::future::ready(Ok(if let Routed::Rows(batch, _) = routed { Some(batch) } else { None }))
-        })
+        .try_filter_map(|routed| ready(Ok(if let Routed::Rows(batch, _) = routed { Some(batch) } else { None })))
         .boxed()
 }
 
@@ -127,39 +164,46 @@ impl Join {
             if is_gathered(cx, len) && self.has_step_for_gathered(&steps) {
                 rows = gather(cx, rows, len);
             }
-            let first = Frame {
-                rows,
-                parts: Vec::new(),
-                pending: steps,
-                input: None,
-                returned: 0,
-                is_sole,
-                scan: None,
-                _held: None,
+            let mut stack = vec![Frame { is_sole, ..Frame::of(rows, steps) }];
+            let consumer = match routing {
+                Routing::Side => &Consumer::Any,
+                Routing::Probe => &Consumer::First,
+                _ => &self.consumer,
             };
-            let mut stack = vec![first];
-            while let Some(frame) = stack.last_mut() {
+            let is_set = self.is_set && !matches!(routing, Routing::Side | Routing::Probe);
+            let mut seen = is_set.then(|| Seen::new(cx));
+            let mut division = match routing {
+                Routing::Dividing if is_set && self.steps.iter().filter(|step| !step.is_expression()).count() > 1 => {
+                    Division::Untried
+                }
+                Routing::Dividing => Division::Always,
+                _ => Division::Never,
+            };
+
+            while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
                 if let Some(batch) = frame.parts.pop() {
-                    let pending = self.unspent(&frame.pending, &batch.vars());
+                    let bound = batch.vars();
+                    let pending = self.without_idle(self.unspent(&frame.pending, &bound), &bound, &needed);
+                    let is_large =
+                        batch.len > 1 && batch.len * self.row_weight(&pending) >= cx.full_rows() / MORSEL_DIVISOR;
                     if pending.is_empty() {
                         out.emit(Routed::Rows(batch.keep(&needed), pending)).await;
-                    } else if routing == Routing::Dividing
-                        && batch.len > 1
-                        && batch.len * self.row_weight(&pending) >= cx.full_rows() / MORSEL_DIVISOR
-                    {
-                        let rows_max = if is_gathered(cx, batch.len) {
-                            batch.len
-                        } else {
-                            2 * cx.full_rows() / self.row_weight(&pending)
-                        };
-                        let mut morsels = batch.into_rows_of(rows_max.max(1));
+                    } else if is_large && division.divides(depth, seen.as_ref()) {
+                        let mut morsels = self.morsels(cx, batch, &pending);
                         while let Some(morsel) = morsels.try_next().await? {
                             out.emit(Routed::Rows(morsel, pending.clone())).await;
                         }
                     } else {
-                        let consumer = if routing == Routing::Side { &Consumer::Any } else { &self.consumer };
                         let batch = self.without_losers(cx, batch, &pending, consumer).await?;
-                        stack.push(self.advance(cx, batch, &pending, &needed, consumer).await?);
+                        let mut batch = batch.keep(&(&needed | &self.mentioned_by(&pending)));
+                        if let Some(seen) = &mut seen
+                            && seen.drops_at(&pending, &batch.vars())
+                        {
+                            batch = seen.unseen(&pending, &batch)?;
+                        }
+                        if batch.len > 0 {
+                            stack.push(self.advance(cx, batch, &pending, &needed, consumer, seen.as_mut()).await?);
+                        }
                     }
                     continue;
                 }
@@ -170,10 +214,11 @@ impl Join {
                     }
                     note_terms(cx, frame.returned - scan.released, scan.stretches.bytes_max());
                 }
-                let Some(mut batch) = frame.rows.try_next().await? else {
+                let Some((mut batch, listed)) = cx.next_listed(&mut frame.rows).await? else {
                     if let Some(scan) = frame.scan.as_mut().filter(|scan| !scan.stretches.are_exhausted()) {
                         frame.rows = stream::empty().boxed();
                         out.emit(Routed::Barrier).await;
+                        seen.iter_mut().try_for_each(Seen::forget)?;
                         scan.stretches.release()?;
                         scan.released = frame.returned;
                         frame.rows = self.in_batches(cx, scan.stretches.stretch(), scan.number, 1, &frame.pending);
@@ -185,6 +230,13 @@ impl Join {
                     stack.pop();
                     continue;
                 };
+                if let Some(seen) = &mut seen
+                    && let Some(watched) = frame.watched.take_if(|watched| watched.is_exceeded_by(listed))
+                    && let Some(better) = Box::pin(self.remedy(cx, watched, &needed, consumer, seen)).await?
+                {
+                    *frame = better;
+                    continue;
+                }
                 batch.is_sole = frame.is_sole;
                 debug_assert!(batch.is_well_formed());
                 frame.returned += batch.len;
@@ -199,6 +251,57 @@ impl Join {
             Ok(())
         });
         rows.boxed()
+    }
+
+    /// A large batch in parts for other threads.
+    fn morsels<'a>(&self, cx: Cx<'_>, batch: Batch, pending: &Bits) -> Rows<'a> {
+        let rows_max =
+            if is_gathered(cx, batch.len) { batch.len } else { 2 * cx.full_rows() / self.row_weight(pending) };
+        batch.into_rows_of(rows_max.max(1))
+    }
+
+    /// What replaces a step that has multiplied its rows; none if it had better go on.
+    async fn remedy<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        Watched { batch, pending, remedy, .. }: Watched,
+        needed: &Bits,
+        consumer: &'a Consumer,
+        seen: &mut Seen,
+    ) -> Result<Option<Frame<'a>>> {
+        if let Remedy::SemiJoin { first, others } = remedy {
+            return self.test(cx, batch, [first, others], &pending, needed, seen).map(Some);
+        }
+        let distinct = seen.unseen(&pending, &batch)?;
+        if 2 * distinct.len > batch.len {
+            return Ok(None);
+        }
+        self.advance(cx, distinct, &pending, needed, consumer, Some(seen)).await.map(Some)
+    }
+
+    /// Begins a semi-join of a batch with some pending steps.
+    fn test<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        batch: Batch,
+        steps: [Bits; 2],
+        pending: &Bits,
+        needed: &Bits,
+        seen: &mut Seen,
+    ) -> Result<Frame<'a>> {
+        let bound = batch.vars();
+        let may_repeat = self.has_lost_variable(pending, &bound) && !seen.drops_at(pending, &bound);
+        let batch = if may_repeat { seen.unseen(pending, &batch)? } else { batch };
+
+        let pending = &(pending - &steps[0]) - &steps[1];
+        let number = steps[0].iter().next().map_or(self.number, |first| self.steps[first].number);
+        let (len, held) = (batch.len, cx.hold_batch(&batch)?);
+        cx.note_of(number, "first matches");
+
+        let rows = semi_join(cx, self, batch, steps, needed | &self.mentioned_by(&pending));
+        let rows = rows.map_ok(move |batch| batch.into_rows_of(cx.setup.batch_rows)).try_flatten().boxed();
+        let rows = coalesce(cx, rows, if cx.setup.has_limit { 1 } else { len });
+        Ok(Frame { _held: Some(held), ..Frame::of(rows, pending) })
     }
 
     fn computes_texts(&self) -> bool {
@@ -225,7 +328,7 @@ impl Join {
         Ok(batch)
     }
 
-    /// Begins the next step for a batch.
+    /// Begins the next step for a batch. `seen` is none unless the rows are read as a set.
     async fn advance<'a>(
         &'a self,
         cx: Cx<'a>,
@@ -233,8 +336,8 @@ impl Join {
         pending: &Bits,
         needed: &Bits,
         consumer: &'a Consumer,
+        seen: Option<&mut Seen>,
     ) -> Result<Frame<'a>> {
-        let batch = batch.keep(&(needed | &self.mentioned_by(pending)));
         let bound = batch.vars();
         let len = batch.len;
         let held = cx.hold_batch(&batch)?;
@@ -248,6 +351,21 @@ impl Join {
         let is_prefetched = equi_join.is_none() && self.prefetch(cx, chosen, pending, &batch).await?;
         let star = if is_prefetched || equi_join.is_some() { None } else { Star::at(cx, place)? };
         let taken = star.as_ref().map(|star| &star.steps).or(equi_join.as_ref().map(|equi_join| &equi_join.steps));
+        let first = taken.cloned().unwrap_or_else(|| Bits::from_iter([chosen]));
+        // A hash join on an equality lists only pairs that are likely to pass.
+        let remedy = seen.as_deref().and_then(|seen| match Remedy::at(place, &first, &batch)? {
+            Remedy::Distinct if seen.drops_at(pending, &bound) => None,
+            Remedy::SemiJoin { .. } if equi_join.is_some() => None,
+            remedy => Some(remedy),
+        });
+        let is_large = || step.cost(cx, &bound, len as f64).rows > (TESTED_FANOUT * len) as f64 + cx.few_rows();
+        let watched = match (remedy, seen) {
+            (Some(Remedy::SemiJoin { first, others }), Some(seen)) if !is_prefetched && is_large() => {
+                return self.test(cx, batch, [first, others], pending, needed, seen);
+            }
+            (remedy, _) => remedy.map(|remedy| Watched::new(cx, batch.clone(), pending.clone(), remedy)),
+        };
+
         let pending =
             taken.map_or_else(|| self.unspent(&pending.without(chosen), &step.binds), |steps| pending - steps);
         let needed = needed | &self.mentioned_by(&pending);
@@ -260,7 +378,7 @@ impl Join {
 
         let is_sole = batch.is_sole && equi_join.is_none() && step.is_expression();
         // No other row is under way then, and this one has no ids.
-        let may_release = self.releases && batch.is_sole && batch.is_unit() && !is_prefetched;
+        let may_release = self.releases && batch.is_sole && batch.is_unit() && !is_prefetched && watched.is_none();
         let mut scan = None;
         let mut first_stretch = |whole| {
             let long = scan.insert(LongScan { stretches: Stretches::of(cx, whole), number, released: 0 });
@@ -276,8 +394,11 @@ impl Join {
             (None, None, _) => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
         };
 
-        let rows = self.in_batches(cx, rows, number, len, &pending);
-        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_sole, scan, _held: Some(held) })
+        let rows = match consumer {
+            Consumer::First => cx.measure(number, narrowed(cx, rows.try_filter(|batch| ready(batch.len > 0)).boxed())),
+            _ => self.in_batches(cx, rows, number, len, &pending),
+        };
+        Ok(Frame { input, is_sole, scan, watched, _held: Some(held), ..Frame::of(rows, pending) })
     }
 
     /// Gives what the step with a number returns for so many rows the size that suits the pending steps.

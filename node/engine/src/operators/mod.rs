@@ -23,10 +23,13 @@ pub mod provided;
 mod ranks;
 pub mod search;
 mod seen;
+mod semi_join;
 pub mod service;
+pub mod sets;
 mod sort;
 pub mod spatial;
 mod subquery;
+pub mod templates;
 pub mod traversal;
 mod triple;
 pub mod vocabulary;
@@ -55,6 +58,9 @@ impl Node {
             Node::Join(join) => parallel::run(cx, join, bindings, needed, |rows| rows),
             Node::Modified { number, input, modifier: Modifier::Partitioned(select) } => {
                 select.run(cx, *number, input, bindings, needed)
+            }
+            Node::Modified { number, input, modifier: modifier @ Modifier::Templates(templates) } => {
+                templates.run(cx, *number, input, bindings, modifier.needs(needed))
             }
             // Another batch may ask for the same group, and must get the same sample.
             Node::Modified { number, input, modifier: modifier @ Modifier::Group(group) }
@@ -119,7 +125,7 @@ impl Modifier {
             Modifier::Sort(sort) if cx.setup.site.lacks_terms() => sort.candidates(cx, input),
             Modifier::Sort(sort) => sort.run(cx, input, vars),
             Modifier::Slice { skip, take } => slice(input, *skip, *take),
-            Modifier::Partitioned(_) => unreachable!("it runs its input by itself"),
+            Modifier::Partitioned(_) | Modifier::Templates(_) => unreachable!("it runs its input by itself"),
             Modifier::Construct { templates, fact } => construct::construct(cx, input, templates, fact),
             Modifier::Describe { vars, facts, adds_incoming } => {
                 construct::describe(cx, input, vars, facts, *adds_incoming)

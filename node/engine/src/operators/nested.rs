@@ -1,4 +1,4 @@
-//! Steps that run a pattern of their own: left outer join (OPTIONAL), semi, anti and mark join (EXISTS, NOT EXISTS, MINUS).
+//! Steps that run a pattern of their own: left outer join (OPTIONAL), lateral join, semi, anti and mark join (EXISTS, NOT EXISTS, MINUS).
 //!
 //! The inner pattern runs once for each batch, with the distinct keys of the batch as its input bindings. For `?s :age ?a OPTIONAL
 //! { ?s :mail ?m }`, each distinct ?s gets a number, and each match carries it back; the rows whose number never came back follow at the end.
@@ -59,11 +59,11 @@ pub fn correlate<'a>(
         if is_gathered(cx, table.rows.len) {
             held.resize(table.rows.len * Table::ROW_BYTES)?;
         }
-        let is_optional = matches!(mode, Mode::Optional);
+        let joins = mode.joins();
         let mut matched = vec![false; keys.len];
         let mut missing = keys.len;
-        let mut added = if is_optional { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
-        if cx.optimizes(Optimization::Weights) && (!is_optional || needed.contains(WEIGHT)) {
+        let mut added = if joins { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
+        if cx.optimizes(Optimization::Weights) && (!joins || needed.contains(WEIGHT)) {
             added.insert(WEIGHT);
         }
         let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag).with(UNDECIDED));
@@ -72,12 +72,12 @@ pub fn correlate<'a>(
         if cx.setup.site.lacks_terms() && pattern.steps.iter().any(Step::is_expression) {
             rows = of_decided_keys(rows, tag, &mut undecided, &mut waiting).await?.into_rows(cx);
         }
-        while (is_optional || missing > 0)
+        while (joins || missing > 0)
             && let Some(batch) = rows.try_next().await?
         {
             let keys = batch.column(tag).into_owned();
             missing -= keys.iter().filter(|key| !std::mem::replace(&mut matched[**key as usize], true)).count();
-            if is_optional {
+            if joins {
                 for joined in table.expand(cx, &batch, &keys, &needed) {
                     out.emit(joined).await;
                 }
@@ -93,6 +93,7 @@ pub fn correlate<'a>(
         let input = if undecided.contains(&true) { table.rows.undecided(|row| undecided[row]) } else { table.rows };
         let rest = match mode {
             Mode::Optional => input.filter(|row| !exists[row]),
+            Mode::Lateral => return Ok(()),
             Mode::Exists(wanted) => input.filter(|row| exists[row] == wanted || undecided[row]),
             Mode::BindExists(var) => {
                 let ids = [cx.ids.add(Literal::from(false))?, cx.ids.add(Literal::from(true))?];

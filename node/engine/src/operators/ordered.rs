@@ -91,7 +91,7 @@ impl<'a> Scan<'a> {
             Scan::new(cx, input, Goal { var, descends, rows: 1, has_more_keys: false })
         };
         match modifier {
-            _ if !(cx.setup.site.is_local() || cx.setup.site.combines_patterns())
+            _ if !(cx.setup.site.is_local() || cx.setup.site.sends_fragments())
                 || !cx.optimizes(Optimization::OrderedScan) =>
             {
                 None
@@ -120,6 +120,10 @@ impl<'a> Scan<'a> {
             }
         }
         let whole = input.cost(cx, &Bits::default(), 1.0);
+        // The scan depends on all facts of the predicate, as a join does that begins with them.
+        if cx.keeps_to_keys(whole.work) {
+            return None;
+        }
         let budget = ((whole.work + EXPRESSION * whole.rows) / LOCAL_KEY) as usize;
         let budget = budget.min(BATCHES_MAX * cx.full_rows());
         let first_facts = (goal.rows as f64 * triple.facts(cx) / whole.rows.max(1.0)).max(1.0) as usize;
@@ -139,6 +143,7 @@ impl<'a> Scan<'a> {
 
     fn run(mut self, needed: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
+            self.triple.record(self.cx, &Batch::of(1))?;
             let is_done = if self.cx.setup.site.is_local() {
                 self.all_lanes(&needed, &out).await?
             } else {

@@ -7,14 +7,15 @@
 //! ever waits for a core. So a small query begins at once, and has its core to itself when the shift ends.
 
 use super::join::{Routed, Routing};
+use crate::Result;
 use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
+use crate::limits::STACK_BYTES;
 use crate::limits::cores::THREADS_MAX;
 use crate::limits::lock;
 use crate::plan::Join;
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::bits::Bits;
-use crate::{Result, STACK_BYTES};
 use beam_wire::message::query::Wanted;
 use futures::stream::{self, BoxStream, StreamExt};
 use std::collections::VecDeque;

@@ -12,14 +12,18 @@ use crate::context::kept::{HashTable, Origin, Runs, Settled, SettledKey, TableKe
 use crate::context::table::Table;
 use crate::limits::lock;
 use crate::plan::access::Access;
-use crate::plan::{Role, Step, Subquery};
-use crate::rows::batch::{Batch, Rows, later};
+use crate::plan::cost::call_work;
+use crate::plan::{Modifier, Node, Role, Step, Subquery};
+use crate::rows::batch::{Batch, Rows, WEIGHT, later};
 use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::keys::KeySet;
 use futures::stream::{self, StreamExt, TryStreamExt};
+use std::ops::Range;
 use std::sync::Arc;
 
+/// A run for one key takes as long as reading so many rows.
+const RUN_ROWS: f64 = 256.0;
 /// The memory of an entry of settled rows, without its cells.
 const SETTLED_BYTES: usize = 256;
 
@@ -60,7 +64,15 @@ impl Subquery {
         }
         match &self.role {
             Role::Plain | Role::Graphs => self.node.run(cx, keys, &vars),
-            Role::EachKey => for_each_key(keys, move |key| self.node.run(cx, key, &vars)),
+            Role::EachKey => match &*self.node {
+                Node::Modified { number, input, modifier: Modifier::Slice { skip, take } }
+                    if are_sliced_together(cx, input, &keys) =>
+                {
+                    let rows = input.run(cx, keys.clone(), &(&vars | &keys.vars()).without(WEIGHT));
+                    cx.measure(*number, slice_each_key(rows, keys, *skip..skip.saturating_add(*take)))
+                }
+                _ => for_each_key(keys, move |key| self.node.run(cx, key, &vars)),
+            },
             Role::Overlap(shared) => {
                 let shared = shared & on;
                 let overlapping = move |batch: Batch| {
@@ -108,6 +120,28 @@ impl Subquery {
         }
         Ok(Settled { rows: Arc::new(all), runs: self.runs, _held: held })
     }
+}
+
+/// Whether the input of a LIMIT runs for all keys at once. Without a sort, a run for one key ends early, which pays for many rows.
+fn are_sliced_together(cx: Cx<'_>, input: &Node, keys: &Batch) -> bool {
+    let has_few_rows = || input.cost(cx, &keys.vars(), 1.0).rows <= RUN_ROWS + call_work(cx.setup.site);
+    keys.len > 1 && input.has_all_rows_of_join() && (matches!(input, Node::Modified { .. }) || has_few_rows())
+}
+
+/// The rows at some positions among those of their key.
+fn slice_each_key(rows: Rows<'_>, keys: Batch, positions: Range<usize>) -> Rows<'_> {
+    let mut counts = vec![0; keys.len];
+    let on = keys.vars();
+    let keys = Table::new(keys, &on);
+    let slice = move |batch: Batch| {
+        let numbers = keys.find(&batch);
+        batch.filter(|row| {
+            let count = &mut counts[numbers[row] as usize];
+            *count += 1;
+            positions.contains(&(*count - 1))
+        })
+    };
+    rows.map_ok(slice).boxed()
 }
 
 /// Runs something for each key by itself. Its rows get the key back, since DISTINCT and GROUP BY drop other columns.

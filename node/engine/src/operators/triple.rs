@@ -68,6 +68,7 @@ impl Triple {
         let vars = needed & &self.vars().with(WEIGHT);
         later(async move {
             cx.note("one predicate at a time");
+            self.record(cx, &Batch::of(1))?;
             Ok(self.rows_of(cx, pages(cx, self.read(cx, &key)?), vars).into_rows())
         })
     }
@@ -85,7 +86,8 @@ impl Triple {
             let index_key = self.index_key(&bound).filter(|_| may_use_lists);
             let mut prefetched = cx.state.traversed.join(self, &batch);
             // The table of an incoming pattern is made from its lists, so it cannot serve the keys that those leave.
-            let table = if self.is_incoming && !may_use_lists {
+            // No table pays for the only row of a query.
+            let table = if self.is_incoming && !may_use_lists || batch.is_sole {
                 TableState::Unavailable
             } else {
                 cx.state.kept.table_state(&key)
@@ -284,15 +286,22 @@ impl Triple {
     }
 
     /// Adds the keys to the read set, however their facts are fetched.
-    fn record(&self, cx: Cx<'_>, batch: &Batch) -> Result<()> {
+    pub fn record(&self, cx: Cx<'_>, batch: &Batch) -> Result<()> {
         let Some(reads) = &cx.state.reads else { return Ok(()) };
-        let read = self.read(cx, batch)?;
-        let mut reads = lock(reads);
-        for graph in read.graphs.patterns() {
-            for key in &read.keys {
-                reads.record(&read.pattern(cx.ids.key_terms(), key, graph)?);
-            }
+        let patterns = |read: &Read| {
+            let graphs = read.graphs.patterns();
+            let places = graphs.iter().flat_map(|graph| read.keys.iter().map(move |key| (key, *graph)));
+            places.map(|(key, graph)| read.pattern(cx.ids.key_terms(), key, graph)).collect::<Result<Vec<_>>>()
+        };
+        let whole = patterns(&self.read(cx, &Batch::of(1))?)?;
+        if whole.iter().all(|pattern| lock(reads).has(pattern)) {
+            return Ok(());
         }
+
+        let read = self.read(cx, batch)?;
+        let are_too_many = read.keys.len() > lock(reads).paths_max() && self.slots[1].var().is_none();
+        let patterns = if are_too_many { whole } else { patterns(&read)? };
+        lock(reads).extend(&patterns);
         Ok(())
     }
 

@@ -7,8 +7,8 @@
 
 use super::Triple;
 use super::cost::{call_work, key_work};
-use crate::context::{Context, Cx};
 use crate::context::kept::{KeyCount, TableCosts, TableState};
+use crate::context::{Context, Cx};
 use crate::data::site::Site;
 use crate::limits::tuning::{
     BATCH_ROWS_PER_ADJACENCY_KEY, BATCH_ROWS_PER_LOOKUP_KEY, KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT,
@@ -120,6 +120,8 @@ pub struct Situation {
     pub has_keys: bool,
     /// The batch is the single empty row with which a query begins, so no other batch follows.
     pub is_start: bool,
+    /// The query may end after its first rows.
+    pub may_end_early: bool,
     /// Only the number of its facts is needed, perhaps for each predicate.
     pub is_only_counted: bool,
     /// Only its graphs are needed, with the numbers of their facts.
@@ -166,6 +168,7 @@ impl Situation {
             rows,
             has_keys: bound.meets(&vars),
             is_start,
+            may_end_early: cx.setup.has_limit && !cx.setup.reads_all,
             is_only_counted: may_count && !needed.meets(&(&vars - &triple.slots[1].var().into_iter().collect())),
             is_counted_by_graph: may_count && !needs_triples && triple.has_graph_variable(),
             largest_scan: cx.state.kept.largest_scan() as f64,
@@ -201,7 +204,7 @@ impl Situation {
             // All facts of `?s ?p <o>` are in the object space, perhaps on another view.
             Site::Fragment => subject == Given::Constant || predicate == Given::Constant || object != Given::Constant,
             // Without statistics, the facts may be more than a look-up returns.
-            Site::Api { has_fragments, .. } => has_fragments,
+            Site::Api { has_fragments } => has_fragments,
         };
         let call = call_work(self.site);
         // A table takes two round trips: its first range of ids, and the rest.
@@ -209,8 +212,13 @@ impl Situation {
         // A large batch is most likely one of many from the largest scan.
         let is_large = self.rows >= self.batch_rows / LARGE_BATCH_DIVISOR;
         let expects_most_keys = is_large && self.largest_scan >= SCANNED_FRACTION * self.facts;
-        let by_keys =
-            if !self.has_keys || expects_most_keys { build } else { call + self.sent_work.unwrap_or(key_costs) };
+        let by_keys = match self.has_keys {
+            // The first batch streams the facts, and only the next one builds the table.
+            false if self.may_end_early => build / 2.0,
+            false => build,
+            true if expects_most_keys => build,
+            true => call + self.sent_work.unwrap_or(key_costs),
+        };
         (can_read_all && !self.is_start).then_some(TableCosts { by_keys, build })
     }
 
@@ -240,8 +248,8 @@ mod tests {
         let start = Situation { batch_rows: 16_384, slots: [Free, Constant, Free], facts: 1e5, ..Situation::default() };
         let view = Situation { slots: [Bound, Constant, Free], rows: 200, has_keys: true, table: Spent(0.0), ..start };
         let start = Situation { rows: 1, is_start: true, table: Spent(0.0), ..start };
-        let api = Situation { site: Site::Api { has_fragments: true, has_read_set: false }, ..view };
-        let old_views = Site::Api { has_fragments: false, has_read_set: false };
+        let api = Situation { site: Site::Api { has_fragments: true }, ..view };
+        let old_views = Site::Api { has_fragments: false };
         let keys = |keys, refused_at| Some(KeyCount { keys, refused_at, unscanned_rows: 0 });
         let unscanned = |unscanned_rows| Some(KeyCount { keys: 399, refused_at: 200, unscanned_rows });
         let cases = [
@@ -265,6 +273,8 @@ mod tests {
             (Situation { table: Spent(93_999.0), ..view }, IndexScan),
             (Situation { table: Spent(94_000.0), ..view }, HashTable),
             (Situation { has_keys: false, ..view }, HashTable),
+            (Situation { has_keys: false, may_end_early: true, ..view }, IndexScan),
+            (Situation { has_keys: false, may_end_early: true, table: Spent(5e4), ..view }, HashTable),
             (Situation { has_keys: false, table: Unavailable, ..view }, IndexScan),
             (Situation { site: Site::Fragment, slots: [Bound, Free, Constant], table: Built, ..view }, IndexScan),
             (Situation { adjacency: keys(200, 0), ..api }, Fragment),

@@ -22,8 +22,6 @@ use std::sync::Mutex;
 
 /// A pattern with more facts for each row multiplies the geometries that a later expression tests.
 const LOOK_UP_FANOUT_MAX: f64 = 2.0;
-/// In a transaction, a scan conflicts with every write of its predicate.
-const CONFLICT: f64 = 1e6;
 /// Products of estimates are cut off here, so that they stay finite.
 const ROWS_MAX: f64 = 1e15;
 #[derive(Clone, Copy, Default)]
@@ -71,12 +69,12 @@ impl Triple {
 
     pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         let found = rows * self.fanout(cx, bound);
-        let conflicts =
-            cx.setup.site.has_read_set() && !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
-        let key = if cx.setup.site.combines_patterns() { KEY_WITHOUT_SUBJECT } else { LOCAL_KEY };
+        // In a transaction, a scan conflicts with every write of its predicate.
+        let is_scan = !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
+        let key = if cx.setup.site.sends_fragments() && !cx.has_read_set() { KEY_WITHOUT_SUBJECT } else { LOCAL_KEY };
         let scan = self.scan_work(cx) + rows;
         let read = if self.is_incoming && !self.slots[2].is_given(bound) { scan } else { scan.min(rows * key) };
-        Cost { rows: found, work: read + found + if conflicts { CONFLICT } else { 0.0 } }
+        Cost { rows: found, work: read + found + if is_scan { cx.conflict_work() } else { 0.0 } }
     }
 }
 
@@ -113,7 +111,7 @@ impl Path {
 impl Subquery {
     /// Whether it must run for the keys of a batch: for its meaning, or because keys make a smaller read set.
     pub fn needs_keys(&self, cx: &Context<'_>, bound: &Bits) -> bool {
-        bound.meets(&self.forced) || cx.setup.site.has_read_set() && bound.meets(&self.pushable)
+        bound.meets(&self.forced) || cx.has_read_set() && bound.meets(&self.pushable)
     }
 
     pub fn table_costs(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> TableCosts {
@@ -157,12 +155,15 @@ impl Step {
             Action::Subquery(subquery) => {
                 let [keyed, all] = subquery.costs(cx, bound, rows);
                 let found = if subquery.pushable.meets(bound) { keyed.rows } else { rows * joined(all.rows) };
-                Cost { rows: found, work: keyed.work.min(all.work + rows) + found }
+                // The matches of an EXISTS are read without the keys of the rows around it.
+                let conflicts = if self.is_hint { cx.conflict_work() } else { 0.0 };
+                Cost { rows: found, work: keyed.work.min(all.work + rows) + found + conflicts }
             }
             Action::Correlated { pattern, mode, .. } => {
                 let Cost { rows: found, work } = pattern.cost(cx, bound, rows);
                 match mode {
                     Mode::Optional => Cost { rows: found.max(OPTIONAL_FANOUT_MIN * rows), work },
+                    Mode::Lateral => Cost { rows: found, work },
                     Mode::Exists(_) => Cost { rows: rows * EXISTS_SELECTIVITY, work },
                     Mode::BindExists(_) => Cost { rows, work },
                 }
@@ -188,7 +189,7 @@ impl Node {
             Modifier::Group(_) | Modifier::Distinct { .. } => {
                 (input.rows * DISTINCT_FRACTION).max(input.rows.min(rows))
             }
-            Modifier::Partitioned(_) => return input,
+            Modifier::Partitioned(_) | Modifier::Templates(_) => return input,
             Modifier::Sort(sort) => input.rows.min(sort.limit as f64),
             Modifier::Slice { take, .. } => input.rows.min(*take as f64),
             Modifier::Construct { templates, .. } => input.rows * templates.len() as f64,
@@ -233,6 +234,7 @@ impl Join {
         {
             return step;
         }
+        let pending = &self.without_constants(pending);
         let ranked = self.ranked(cx, &lock(&self.choices.observed), pending, bound, rows);
         let (step, cost) = ranked[0];
         let is_small = self.steps[step].mentions.meets(bound) && cost.rows < FEW_ROWS;
@@ -246,6 +248,20 @@ impl Join {
             step.triple().is_some() && step.mentions.meets(bound) && cost.rows <= LOOK_UP_FANOUT_MAX * rows
         };
         ranked.iter().find(is_look_up).map_or(best, |(look_up, _)| *look_up)
+    }
+
+    /// The pending steps without each BIND of a constant that no other one waits for, unless nothing else is left.
+    /// The first pattern then begins without bindings, as a count or a long scan must.
+    fn without_constants(&self, pending: &Bits) -> Bits {
+        let can_wait = |i: usize| {
+            let step = &self.steps[i];
+            let is_awaited = |other: &Step| other.mentions.meets(&step.binds) || other.after.contains(i);
+            matches!(&step.action, Action::Bind(_, value) if value.uses.vars.is_empty() && !value.uses.volatile)
+                && !pending.without(i).iter().any(|other| is_awaited(&self.steps[other]))
+        };
+        let others: Bits = pending.iter().filter(|i| !can_wait(*i)).collect();
+        let are_expressions = others.iter().all(|i| self.steps[i].is_expression());
+        if are_expressions { pending.clone() } else { others }
     }
 
     /// Notes how many rows a step has returned.

@@ -7,6 +7,8 @@ pub mod nearest;
 pub mod partitioned;
 pub mod print;
 pub mod provider;
+mod sets;
+mod walk;
 
 use crate::context::kept::{IndexKey, Runs};
 use crate::rows::batch::{Var, WEIGHT};
@@ -57,8 +59,17 @@ pub enum Modifier {
         /// The same follows from the objects of facts to their subjects.
         adds_incoming: bool,
     },
+    /// Rows for templates, each of which has only the variables of one of these [groups](crate::operators::templates).
+    Templates(Templates),
     /// The input may run in each partition by itself.
     Partitioned(Box<Partitioned>),
+}
+
+pub struct Templates {
+    /// No group is a part of another.
+    pub groups: Vec<Bits>,
+    /// The input has sub-selects that must keep their rows for a second run.
+    pub settles: bool,
 }
 
 pub struct Group {
@@ -105,6 +116,10 @@ pub struct Join {
     /// One of its steps [is volatile](Step::is_volatile).
     pub is_volatile: bool,
     pub consumer: Consumer,
+    /// What reads its rows ignores how often each comes, so it may [leave rows out](crate::operators::sets), or repeat them.
+    pub is_set: bool,
+    /// It has SERVICE or a search, whose effect depends on the bindings that it gets.
+    pub has_observer: bool,
     /// It is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
     pub is_part: bool,
     /// The ways in which a spatial index can find its first rows for the sort above it.
@@ -123,6 +138,8 @@ pub enum Consumer {
         skip: usize,
         take: usize,
     },
+    /// The first rows may be enough.
+    First,
     /// So many distinct rows are enough.
     Distinct {
         limit: usize,
@@ -209,6 +226,8 @@ pub enum Action {
 #[derive(Clone, Copy)]
 pub enum Mode {
     Optional,
+    /// Joins each row with its matches.
+    Lateral,
     /// Keeps the rows that have a match, or those that have none.
     Exists(bool),
     /// Binds whether there is a match.
@@ -281,6 +300,17 @@ pub enum Role {
 }
 
 impl Node {
+    /// Whether it is a join, perhaps sorted, that leaves out no row for a LIMIT and calls nobody. It can run for many keys at once.
+    pub fn has_all_rows_of_join(&self) -> bool {
+        match self {
+            Node::Join(join) => matches!(join.consumer, Consumer::Any) && !join.has_observer,
+            Node::Modified { input, modifier: Modifier::Sort(sort), .. } => {
+                sort.limit == usize::MAX && matches!(**input, Node::Join(_)) && input.has_all_rows_of_join()
+            }
+            Node::Modified { .. } => false,
+        }
+    }
+
     /// The join that the node is, or whose distinct rows it has, with the variables of those.
     pub fn join_below_distinct(&self) -> Option<(&Join, Option<&Bits>)> {
         match self {
@@ -291,6 +321,18 @@ impl Node {
             },
             Node::Modified { .. } => None,
         }
+    }
+}
+
+impl Mode {
+    /// Whether each row comes back at least once.
+    pub fn keeps_rows(self) -> bool {
+        matches!(self, Mode::Optional | Mode::BindExists(_))
+    }
+
+    /// Whether the rows get the bindings of their matches.
+    pub fn joins(self) -> bool {
+        matches!(self, Mode::Optional | Mode::Lateral)
     }
 }
 
@@ -308,6 +350,7 @@ impl Modifier {
             Modifier::Sort(sort) => &above | &sort.vars().collect(),
             Modifier::Slice { .. } | Modifier::Partitioned(_) => above,
             Modifier::Construct { templates, .. } => templates.iter().flatten().filter_map(|slot| slot.var()).collect(),
+            Modifier::Templates(_) => above.with(WEIGHT),
             Modifier::Describe { vars, .. } => vars.clone(),
         }
     }
@@ -455,7 +498,7 @@ impl Join {
         steps.iter().map(|i| &self.steps[i]).all(|step| {
             let keeps = match step.action {
                 Action::Bind(var, _) => !bound.contains(var),
-                Action::Correlated { mode, .. } => !matches!(mode, Mode::Exists(_)),
+                Action::Correlated { mode, .. } => mode.keeps_rows(),
                 _ => false,
             };
             bound |= &step.binds;

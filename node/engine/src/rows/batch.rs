@@ -13,7 +13,7 @@ pub type Var = usize;
 
 /// Not a term, but how often the row occurs; unbound means once. Rows have it only if their consumer asks for it.
 pub const WEIGHT: Var = 0;
-/// Not a term, but the number of the key of a fragment.
+/// Not a term, but the number of the key of a fragment or of a semi-join.
 pub const KEY: Var = 1;
 /// Not a term. It is bound in the rows of a fragment about which the view cannot decide, because it lacks a term.
 pub const UNDECIDED: Var = 2;

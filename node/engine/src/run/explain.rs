@@ -100,6 +100,8 @@ impl List<'_> {
                 }
                 select.label(&self.printer)
             }
+            Modifier::Templates(_) if self.measured.contains_key(&number) => "each template by itself".into(),
+            Modifier::Templates(_) => return self.node(input, depth, bound, rows, &modifier.needs(needed)),
             Modifier::Distinct { .. } => "distinct".into(),
             Modifier::Sort(sort) if sort.keys.is_empty() => "sort by term ids".into(),
             Modifier::Sort(sort) => format!("sort by{}", self.printer.vars(sort.vars())),
@@ -223,6 +225,7 @@ impl List<'_> {
             Action::Subquery(_) if step.is_hint => "matches of exists".into(),
             Action::Subquery(_) => "sub-select".into(),
             Action::Correlated { mode: Mode::Optional, .. } => "optional".into(),
+            Action::Correlated { mode: Mode::Lateral, .. } => "lateral".into(),
             Action::Correlated { mode: Mode::Exists(false), .. } => "not exists".into(),
             Action::Correlated { .. } => "exists".into(),
             Action::Part { .. } => "part".into(),

@@ -75,6 +75,7 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         let mut cx = Context::new(data, options, dataset);
         cx.resources.memory.include(query.footprint.bytes);
         cx.setup.query_hash = *query.hash.as_bytes();
+        cx.setup.templates.clone_from(&query.templates);
         let compiled = compile(&mut cx, &query.algebra).await?;
         let cx = &cx;
         // A run corrects the estimates, so the expected plan is listed before it.

@@ -25,6 +25,10 @@ const QUERIES: &[&str] = &[
     "ASK #F { #G }",
     "CONSTRUCT { #V #P #O . _:x :of #V ; :with [ :is #V ] } #F { #G }",
     "CONSTRUCT { ?b :of ?a . ?a ?p ?c } #F { #G }",
+    "CONSTRUCT { ?a :of ?b, ?c . ?d :of ?a } { ?a ?p ?b . ?a ?q ?c . #G }",
+    "SELECT * { GRAPH ?g { ?a #P ?b } GRAPH ?g { ?b ?p ?c } }",
+    "SELECT DISTINCT ?a { #T #T #T FILTER(#E) }",
+    "SELECT * { #T FILTER #X { #T #T FILTER(#V != #V) } }",
 ];
 
 const GROUPS: &[&str] = &[
@@ -59,6 +63,11 @@ const GROUPS: &[&str] = &[
     "#G { SELECT (#A AS ?n%) { #G } }",
     "#G { SELECT ?b (#Z AS ?u%) { #G } }",
     "#G { SELECT ?a ?b { #G } ORDER BY DESC(?a) ?b #L }",
+    "#G LATERAL { #{lateral} }",
+    "#T OPTIONAL { #T } FILTER(#E)",
+    "#T #T FILTER(#V = #K || #V = #N || #V IN (#N, #N))",
+    "#T BIND(#V AS ?r%) FILTER(?r% > 1 || ?r% = #N)",
+    "#T BIND(#V AS ?r%) ?r% #P #O .",
 ];
 
 /// Patterns that bind a variable in some rows only, or not by a fact.
@@ -135,6 +144,7 @@ const OPERATIONS: &[&str] = &[
     "INSERT { #Y } WHERE { GRAPH ?g { ?a ?p ?b } }",
     "DELETE { #Y } INSERT { #Y } WHERE { GRAPH ?g { ?a ?p ?b } }",
     "INSERT { #Y } WHERE { #S FILTER(#E) }",
+    "DELETE WHERE { ?a #P ?b ; ?p ?c ; #P ?d }",
     "DELETE { #Y } INSERT { #Y [] #P #V } WHERE { #G }",
     "WITH #H DELETE { #Y } INSERT { #Y } WHERE { #G }",
     "INSERT { ?u% :of ?a ; #P ?c } USING #H USING #H WHERE { ?a #P ?b BIND(#Z AS ?u%) OPTIONAL { ?a ?p ?c } }",
@@ -174,7 +184,7 @@ pub fn alternatives(symbol: &str) -> &'static [&'static str] {
         "N" => &[":n0", ":n1", ":n2", ":n3"],
         "O" => &["#V", "#V", "#V", "#V", "#K"],
         "P" => &[":p0", ":p1", ":p2"],
-        "R" => &["#P+", "#P*", "#P?", "(#P|^#P)", "#P/#P?", "(#P/#P)*", "^(#P/#P?)+", "!#P"],
+        "R" => &["#P+", "#P*", "#P?", "(#P|^#P)", "#P/#P?", "(#P/#P)*", "^(#P/#P?)+", "!#P", "#P{1,3}", "(#P|^#P){2}"],
         "S" => &["?a ?p ?b .", "?a #P ?b .", "GRAPH #H { ?a ?p ?b }", "GRAPH #W { ?a ?p ?b }", "GRAPH ?g { ?a #P ?b }"],
         "T" => &["#V #P #O .", "?a #P ?b .", "?a #P ?c .", "?b #P ?c .", "#N #P #V .", "#V ?p #O .", "#V #P [] ."],
         "V" => &["?a", "?a", "?b", "?b", "?c", "?c", "?d"],
@@ -186,6 +196,17 @@ pub fn alternatives(symbol: &str) -> &'static [&'static str] {
             "DELETE DATA { #e GRAPH :g1 { #e } GRAPH :g2 { #e } GRAPH :g3 { #e } }",
         ],
         "e" => &["#D #D #D #D #D #D"],
+        "lateral" => &[
+            "#T #T",
+            "#T FILTER(#E)",
+            "OPTIONAL { #T } #B",
+            "{ #T } UNION { #T FILTER(?a != ?c) }",
+            "SELECT ?a ?c { ?a #P ?c . #T } ORDER BY DESC(?c) ?a #L",
+            "SELECT DISTINCT ?b ?c { ?b ?p ?c } ORDER BY ?c ?b #L",
+            "SELECT ?a (#A AS ?n%) { #T } GROUP BY ?a",
+            "OPTIONAL { SELECT ?b ?c { ?b #P ?c } ORDER BY ?c ?b LIMIT 1 }",
+            "#T LATERAL { #T FILTER(#E) }",
+        ],
         "o" => OBSERVERS,
         "s" => SCANS,
         "Z" => &["UUID()", "BNODE()"],
@@ -371,6 +392,42 @@ pub const VALUE_QUERIES: &[&str] = &[
     "SELECT * { ?a :other ?x OPTIONAL { ?b :kind ?x } FILTER NOT EXISTS { ?c :number ?x } }",
     "SELECT (COUNT(*) AS ?n) { { SELECT DISTINCT ?x { #{values} } #{limit} } }",
     "SELECT ?o (COUNT(*) AS ?n) { ?o :kind :n0 . ?a :link ?o OPTIONAL { ?b :other ?o } } GROUP BY ?o",
+];
+
+/// Wordings of one query each, between `<=>`. They have the same rows. `$k` and `$l` stand for properties with few values, `$m` and `$n`
+/// for those with several for each subject, `$v` for one with numbers, and `$x` for a subject.
+pub const WORDINGS: &[&str] = &[
+    "SELECT ?a { ?a :rare ?r ; $k ?k FILTER EXISTS { ?b $k ?k FILTER(?a != ?b) } }
+    <=> SELECT ?a { ?a :rare ?r ; $k ?k { SELECT ?k { ?b $k ?k } GROUP BY ?k HAVING(MIN(STR(?b)) != MAX(STR(?b))) } }
+    <=> SELECT DISTINCT ?a { ?a :rare ?r ; $k ?k . ?b $k ?k FILTER(?a != ?b) }",
+    "SELECT ?a { ?a $k ?k FILTER NOT EXISTS { ?b $k ?k ; $m ?m FILTER(?a != ?b) } }
+    <=> SELECT ?a { ?a $k ?k MINUS { SELECT ?k { ?b $k ?k ; $m ?m } GROUP BY ?k HAVING(COUNT(DISTINCT ?b) > 1) } }",
+    "SELECT ?p { VALUES ?p { $k $m $v } FILTER EXISTS { ?a ?p ?b } }
+    <=> SELECT ?p { { SELECT ($k AS ?p) { ?a $k ?b } LIMIT 1 } UNION { SELECT ($m AS ?p) { ?a $m ?b } LIMIT 1 }
+        UNION { SELECT ($v AS ?p) { ?a $v ?b } LIMIT 1 } }",
+    "SELECT DISTINCT ?k { ?a $k ?k ; $m ?m . ?b $k ?k ; $n ?n }
+    <=> SELECT ?k { { SELECT DISTINCT ?k { ?a $k ?k ; $m ?m } } { SELECT DISTINCT ?k { ?b $k ?k ; $n ?n } } }
+    <=> SELECT ?k { ?a $k ?k ; $m ?m . ?b $k ?k ; $n ?n } GROUP BY ?k",
+    "SELECT DISTINCT ?k ?l { ?a :rare ?r ; $k ?k . ?b $k ?k ; $l ?l }
+    <=> SELECT DISTINCT ?k ?l { { SELECT DISTINCT ?k { ?a :rare ?r ; $k ?k } } ?b $k ?k ; $l ?l }",
+    "SELECT DISTINCT ?a { ?a :rare ?r OPTIONAL { ?a $k ?k . ?b $k ?k } } <=> SELECT DISTINCT ?a { ?a :rare ?r }",
+    "SELECT (COUNT(DISTINCT ?a) AS ?n) { ?a :rare ?r ; $k ?k . ?b $k ?k ; $m ?m }
+    <=> SELECT (COUNT(*) AS ?n) { ?a :rare ?r ; $k ?k FILTER EXISTS { ?b $k ?k ; $m ?m } }",
+    "SELECT (1 AS ?one) { ?a $m ?b } LIMIT 1 <=> SELECT ?one { { SELECT * { ?a $m ?b } LIMIT 1 } BIND(1 AS ?one) }
+    <=> SELECT ?one { VALUES ?one { 1 } ?a $m ?b . ?c $k ?d } LIMIT 1",
+    "ASK { ?a $k ?k . ?b $k ?k . ?c $l ?l . ?c :none ?d } <=> ASK { ?c :none ?d }",
+    "CONSTRUCT { ?a :p ?m ; :q ?n ; :r ?k } { ?a :rare ?r ; :many ?m ; :more ?n ; $k ?k }
+    <=> CONSTRUCT { ?a :p ?m ; :q ?n ; :r ?k } { ?a :rare ?r { ?a :many ?m } UNION { ?a :more ?n } UNION { ?a $k ?k } }",
+    "SELECT ?a { ?a $k ?k OPTIONAL { ?a $v ?v } FILTER(?v = 7) } <=> SELECT ?a { ?a $k ?k ; $v ?v FILTER(?v = 7) }
+    <=> SELECT ?a { { ?a $k ?k OPTIONAL { ?a $v ?v } } FILTER(BOUND(?v) && ?v IN (7)) }
+    <=> SELECT ?a { ?a $k ?k ; $v ?v BIND(?v AS ?w) FILTER(?w = 7) }",
+    "SELECT * { ?a ?p ?b FILTER(?a = $x || ?b = $x) }
+    <=> SELECT ?a ?p ?b { { ?a ?p ?b FILTER(?a = $x) } UNION { ?a ?p ?b FILTER(?b = $x && ?a != $x) } }",
+    "SELECT ?m { ?a $m ?m BIND(?a AS ?b) ?b $v 7 } <=> SELECT ?m { ?a $m ?m ; $v 7 }
+    <=> SELECT ?m { { SELECT (?a AS ?b) ?m { ?a $m ?m } } ?b $v 7 }",
+    "SELECT ?b { $x ?p ?b FILTER(?p = $m) } <=> SELECT ?b { ?a ?p ?b FILTER(?p IN ($m) && ?a = $x) } <=> SELECT ?b { $x $m ?b }",
+    "SELECT ?a ?b { ?a :rare ?r LATERAL { SELECT ?a ?b { ?a :many ?b } ORDER BY ?b LIMIT 1 } }
+    <=> SELECT ?a (MIN(?m) AS ?b) { ?a :rare ?r ; :many ?m { SELECT DISTINCT ?m { ?c :many ?m } } } GROUP BY ?a",
 ];
 
 /// All sample terms, as SPARQL writes them.

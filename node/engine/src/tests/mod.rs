@@ -2,6 +2,7 @@
 
 mod axioms;
 mod expressions;
+mod extensions;
 mod extremes;
 mod geometries;
 mod paths;

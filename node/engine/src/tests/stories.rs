@@ -22,7 +22,7 @@ use std::time::Duration;
 pub(super) const PREFIX: &str =
     "PREFIX : <http://example.com/> PREFIX rdf: <http://www.w3.org/1999/02/22-rdf-syntax-ns#> ";
 
-fn memory(trig: &str) -> Memory {
+pub(super) fn memory(trig: &str) -> Memory {
     let text = format!("@prefix : <http://example.com/> . {trig}");
     Memory::new(RdfParser::from_format(RdfFormat::TriG).for_slice(&text).map(|q| q.expect("TriG")))
 }
@@ -586,4 +586,18 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn the_values_of_independent_triples_are_not_multiplied() {
+    let values = Vec::from_iter((0..40).map(|n| n.to_string())).join(", ");
+    let facts = memory(&format!(":e :p {values} ; :q {values} ; :r {values} ; :s {values} . :f :p 1 ; :q 1 ; :r 1 ."));
+    for subject in [":e", "?e"] {
+        let changes = plan(&facts, &format!("DELETE WHERE {{ {subject} :p ?a ; :q ?b ; :r ?c ; :s ?d }}")).unwrap();
+        assert_eq!(changes.deletes.len(), 160);
+        assert!(short(&changes.deletes).iter().all(|fact| fact.starts_with(":e ")));
+    }
+    // A blank node is new in each row, so all rows count.
+    let changes = plan(&facts, "INSERT { [] :of ?a . :e :has ?b } WHERE { :e :p ?a ; :q ?b }").unwrap();
+    assert_eq!(changes.inserts.len(), 1600 + 40);
 }

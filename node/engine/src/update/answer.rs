@@ -10,6 +10,7 @@ use crate::run::output::{Event, execute};
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::{CallError, Term, codec};
 use futures::TryStreamExt;
+use futures::stream::BoxStream;
 
 /// The result of a query.
 #[derive(Clone, Debug, PartialEq)]
@@ -24,9 +25,16 @@ pub struct Answer {
 pub async fn evaluate(query: &Query, source: &dyn Source, options: Options) -> Result<Answer, QueryError> {
     let data = Remote { source, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
     let bytes_max = options.limits.memory_bytes_max;
+    collect(execute(query, &data, options), bytes_max).await
+}
+
+/// The result of a query, if it takes no more memory than this.
+pub async fn collect(
+    mut events: BoxStream<'_, Result<Event, QueryError>>,
+    bytes_max: usize,
+) -> Result<Answer, QueryError> {
     let mut answer = Answer { shape: Shape::Graph, rows: Vec::new(), reads: Reads::default() };
     let mut bytes = 0;
-    let mut events = execute(query, &data, options);
     while let Some(event) = events.try_next().await? {
         match event {
             Event::Head(shape) => answer.shape = shape,

@@ -5,7 +5,7 @@
 //!
 //! Queries read the [`Unwritten`] changes while later steps go on. A step copies the changes only if a query still holds them.
 
-use super::{Changes, Large, Plan, StreamedMap, Written, within_deadline};
+use super::{Changes, Large, Plan, StreamedMap, WholeViews, Written, within_deadline};
 use crate::Result;
 use crate::algebra::parse::Update;
 use crate::data::overlay::{Overlay, Planned};
@@ -48,8 +48,8 @@ pub struct Unwritten {
 
 /// What continues a draft.
 pub enum Step<'a> {
-    /// The operations of a SPARQL update.
-    Update(&'a Update),
+    /// The operations of a SPARQL update, with views that may run each WHERE.
+    Update(&'a Update, Option<&'a dyn WholeViews>),
     /// Changes of single facts and of patterns, in their order.
     Edits(Vec<Edit>),
     /// Makes [`Draft::unwritten`] ready for queries.
@@ -68,7 +68,7 @@ impl Draft {
         Box::pin(async move {
             let readable = &Restricted { source, rights: &limits.rights };
             let mut all_written = std::mem::take(&mut self.written);
-            let only_inserts = matches!(step, Step::Update(update) if update.only_inserts());
+            let only_inserts = matches!(step, Step::Update(update, _) if update.only_inserts());
             let mut other_reads = std::mem::take(&mut self.reads_of_inserts);
             if only_inserts {
                 std::mem::swap(&mut self.reads, &mut other_reads);
@@ -76,7 +76,8 @@ impl Draft {
             let mut plan = Plan { unrestricted: source, ..self.resume(readable, &limits, env)? };
             let planning = async {
                 match step {
-                    Step::Update(update) => {
+                    Step::Update(update, views) => {
+                        plan.views = views;
                         plan.memory.include(update.footprint.bytes);
                         limits.settings.record(&mut plan.reads);
                         plan.update(update).await
@@ -193,8 +194,7 @@ impl Draft {
 impl Unwritten {
     /// Whether a query may read the stored version by itself.
     pub fn is_empty(&self) -> bool {
-        let Planned { deletes, inserts, clears, .. } = &self.planned;
-        deletes.is_empty() && inserts.is_empty() && clears.is_empty()
+        self.planned.is_empty()
     }
 
     /// The facts that are deleted and inserted, with their terms.

@@ -23,6 +23,7 @@ mod effect;
 mod fact_map;
 mod kept;
 mod load;
+mod solutions;
 mod streamed;
 mod template;
 
@@ -30,15 +31,15 @@ pub use draft::{Draft, Step, Unwritten};
 pub use edits::edit_reads;
 pub use effect::ChangedFacts;
 pub use kept::ChangesSoFar;
+pub use solutions::WholeViews;
 pub use streamed::{Change, StreamedMap};
 
 use crate::QueryError;
 use crate::algebra::choices::{follows_inference, follows_union};
+use crate::algebra::parse::Update;
 use crate::algebra::parse::all_graphs::{is_all_graphs, is_in_all_graphs};
-use crate::algebra::parse::{Footprint, Query, Update};
 use crate::algebra::rewrite::is_transfer;
 use crate::algebra::rewrite::relations::names_relation;
-use crate::context::Options;
 use crate::data::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
 use crate::data::restricted::Restricted;
 use crate::data::source::{BATCH_MAX, Source};
@@ -47,9 +48,9 @@ use crate::limits::memory::Memory;
 use crate::limits::meter::Meter;
 use crate::limits::reads::Reads;
 use crate::limits::rights::{graph_name, includes};
-use answer::{Answer, evaluate};
+use answer::Answer;
 use beam_rdf::read::Quad;
-use beam_sparql::algebra::{self, Form, Graphs, Modify, Operation, Quads};
+use beam_sparql::algebra::{Graphs, Modify, Operation, Quads};
 use beam_wire::command::{CLEARS_MAX, FactRef, Transact};
 use beam_wire::env::{Env, Size};
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
@@ -128,10 +129,21 @@ pub fn plan_update<'a>(
     limits: Limits,
     env: &'a Env,
 ) -> BoxFuture<'a, Result<Changes, QueryError>> {
+    plan_update_in(None, update, source, limits, env)
+}
+
+/// As [`plan_update`], with views that may run each WHERE.
+pub fn plan_update_in<'a>(
+    views: Option<&'a dyn WholeViews>,
+    update: &'a Update,
+    source: &'a dyn Source,
+    limits: Limits,
+    env: &'a Env,
+) -> BoxFuture<'a, Result<Changes, QueryError>> {
     Box::pin(async move {
         let readable = &Restricted { source, rights: &limits.rights };
         let planning = async {
-            let mut plan = Plan { unrestricted: source, ..Plan::new(readable, &limits, env) };
+            let mut plan = Plan { unrestricted: source, views, ..Plan::new(readable, &limits, env) };
             plan.memory.include(update.footprint.bytes);
             limits.settings.record(&mut plan.reads);
             plan.update(update).await?;
@@ -156,6 +168,9 @@ struct Plan<'p> {
     source: &'p dyn Source,
     /// The same with the graphs that the limits hide, for the settings that LOAD follows.
     unrestricted: &'p dyn Source,
+    views: Option<&'p dyn WholeViews>,
+    /// How often the rows of a view did not count.
+    discarded: usize,
     limits: &'p Limits,
     env: &'p Env,
     memory: Arc<Memory>,
@@ -179,20 +194,33 @@ impl<'p> Plan<'p> {
         let mut reads = Reads::default();
         reads.continue_with(&limits.rights, env.sizes());
         let (planned, streamed, written) = Default::default();
-        Plan { source, unrestricted: source, limits, env, memory, meter, planned, streamed, reads, written }
+        Plan {
+            source,
+            unrestricted: source,
+            views: None,
+            discarded: 0,
+            limits,
+            env,
+            memory,
+            meter,
+            planned,
+            streamed,
+            reads,
+            written,
+        }
     }
 
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
         let mut data_blanks = Blanks::new();
-        let mut operations = update.operations.iter();
-        while let Some(operation) = operations.next() {
+        let mut operations = update.operations.iter().enumerate();
+        while let Some((position, operation)) = operations.next() {
             self.meter.prepare_for(OPERATION_STEPS).await?;
             if let Operation::Require { graph, skips } = operation
                 && !self.has_facts(graph).await?
             {
                 operations.by_ref().take(skips.ok_or_else(|| no_source(graph))?).for_each(drop);
             }
-            self.operation(operation, &mut data_blanks).await?;
+            self.operation(update, position, &mut data_blanks).await?;
             self.planned.within(self.limits.facts_max)?;
         }
         self.written.iter().try_for_each(|graphs| self.check_write(*graphs))
@@ -212,10 +240,11 @@ impl<'p> Plan<'p> {
 
     async fn operation<'u>(
         &mut self,
-        operation: &'u Operation,
+        update: &'u Update,
+        position: usize,
         data_blanks: &mut Blanks<'u>,
     ) -> Result<(), QueryError> {
-        match operation {
+        match &update.operations[position] {
             Operation::InsertData(data) => {
                 let facts = self.fill(Change::Insert, data, &HashMap::new(), &[], data_blanks).await?;
                 self.change(Change::Insert, facts).await
@@ -240,7 +269,7 @@ impl<'p> Plan<'p> {
                             None => self.map_facts(map).await,
                         }
                     }
-                    None => self.modify(modify).await,
+                    None => self.modify(update, position, modify).await,
                 }
             }
             Operation::Clear(graphs) => self.clear(graphs_of(graphs)).await,
@@ -362,31 +391,11 @@ impl<'p> Plan<'p> {
         Ok(())
     }
 
-    async fn modify(&mut self, modify: &Modify) -> Result<(), QueryError> {
+    async fn modify(&mut self, update: &Update, position: usize, modify: &Modify) -> Result<(), QueryError> {
         self.prepare_to_read(Pattern { subject: None, predicate: None, object: None, graph: In::Any }).await?;
+        let columns: HashMap<_, _> = solutions::columns(modify).into_iter().zip(0..).collect();
+        let Answer { rows, .. } = self.solutions(update, position, modify).await?;
 
-        let variables = template::variables(modify.delete.iter().chain(&modify.insert));
-        let columns: HashMap<_, _> = variables.iter().copied().zip(0..).collect();
-        let pattern =
-            algebra::Pattern::Project(Box::new(modify.pattern.clone()), variables.into_iter().cloned().collect());
-        let algebra =
-            algebra::Query { form: Form::Select, dataset: modify.using.clone(), pattern, base: modify.base.clone() };
-        let footprint = Footprint { bytes: self.memory.used(), held: None };
-        let query = Query {
-            algebra,
-            is_explicit: false,
-            calls_out: self.limits.resources.web.is_some(),
-            hash: blake3::hash(&[]),
-            footprint,
-        };
-        let overlay = Overlay::new(self.source, &self.planned);
-        let mut limits = self.limits.clone();
-        if is_transfer(modify) {
-            limits.settings.inference = None;
-        }
-        let options = Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, limits) };
-        let Answer { rows, reads, .. } = evaluate(&query, &overlay, options).await?;
-        self.reads = reads;
         // Every solution's deletes come before any solution's inserts.
         let mut inserts = vec![];
         let mut in_all_graphs = vec![];

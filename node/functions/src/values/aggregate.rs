@@ -1,4 +1,4 @@
-//! SUM, AVG, MIN, MAX, GROUP_CONCAT and the aggregates of GeoSPARQL. COUNT and SAMPLE need no terms, and are left to the engine.
+//! SUM, AVG, MIN, MAX, GROUP_CONCAT, statistics and the aggregates of GeoSPARQL. COUNT and SAMPLE need no terms, and are left to the engine.
 //!
 //! An expression that fails for one solution, because a variable is unbound for example, leaves the whole aggregate unbound (SPARQL 1.1,
 //! 18.5.1): the caller sees to that.
@@ -7,6 +7,7 @@ use super::cell::{Cell, term_bytes};
 use super::compare::append_sort_key;
 use super::number::Number;
 use super::operator::{Operator, arithmetic};
+use super::statistics::{Numbers, Statistic};
 use super::value::Value;
 use crate::budget::{Budget, Error, make_room};
 use crate::library::spatial::{Geometries, SpatialAggregate};
@@ -22,10 +23,16 @@ pub enum Aggregate {
     Max,
     /// With this separator.
     GroupConcat(String),
+    Statistic(Statistic),
     Spatial(SpatialAggregate),
 }
 
 impl Aggregate {
+    /// The aggregate with an IRI.
+    pub fn named(iri: &str) -> Option<Aggregate> {
+        Statistic::named(iri).map(Aggregate::Statistic).or_else(|| SpatialAggregate::named(iri).map(Aggregate::Spatial))
+    }
+
     /// Starts a group.
     pub fn start(&self) -> Accumulator {
         Accumulator(match self {
@@ -36,6 +43,7 @@ impl Aggregate {
             Aggregate::GroupConcat(separator) => {
                 State::Concat(Concat { separator: separator.clone(), text: String::new(), is_first: true })
             }
+            Aggregate::Statistic(statistic) => State::Statistic(Numbers::new(*statistic)),
             Aggregate::Spatial(aggregate) => State::Spatial(Geometries::new(*aggregate)),
         })
     }
@@ -49,6 +57,7 @@ enum State {
     Average(Sum),
     Extreme(Extreme),
     Concat(Concat),
+    Statistic(Numbers),
     Spatial(Geometries),
     /// An element was of the wrong type, or the result has been taken.
     Unbound,
@@ -62,6 +71,7 @@ impl Accumulator {
             State::Sum(sum) | State::Average(sum) => sum.add(&element, budget),
             State::Extreme(extreme) => extreme.add(element, budget),
             State::Concat(concat) => concat.add(&element, budget),
+            State::Statistic(numbers) => numbers.add(&element, budget),
             State::Spatial(geometries) => geometries.add(&element, budget),
             State::Unbound => Ok(()),
         };
@@ -74,8 +84,10 @@ impl Accumulator {
 
     /// Takes the result. `None` if it is unbound. After an error, nothing has been taken.
     pub fn finish(&mut self, budget: &dyn Budget) -> Result<Option<Term>, Error> {
-        if let State::Spatial(geometries) = &self.0 {
-            return geometries.result(budget);
+        match &mut self.0 {
+            State::Statistic(numbers) => return numbers.result(budget),
+            State::Spatial(geometries) => return geometries.result(budget),
+            _ => {}
         }
         let zero = || Value::Number(Number::integer(0));
         Ok(match std::mem::replace(&mut self.0, State::Unbound) {
@@ -87,7 +99,7 @@ impl Accumulator {
             }
             State::Extreme(extreme) => extreme.best.map(|(_, term)| term),
             State::Concat(concat) => Some(Cell::from(concat.text).into_term()),
-            State::Spatial(_) | State::Unbound => None,
+            State::Statistic(_) | State::Spatial(_) | State::Unbound => None,
         })
     }
 
@@ -102,6 +114,7 @@ impl Accumulator {
             State::Sum(sum) | State::Average(sum) => sum.total.as_ref().map_or(0, Value::digits),
             State::Extreme(Extreme { best: Some((key, term)), .. }) => key.capacity() + term_bytes(term.as_ref()),
             State::Concat(concat) => concat.separator.len() + concat.text.capacity(),
+            State::Statistic(numbers) => numbers.heap_bytes(),
             State::Spatial(geometries) => geometries.heap_bytes(),
             State::Extreme(_) | State::Unbound => 0,
         }

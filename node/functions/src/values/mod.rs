@@ -11,6 +11,7 @@ mod compare;
 mod list;
 mod number;
 mod operator;
+mod statistics;
 mod time;
 mod value;
 
@@ -20,5 +21,6 @@ pub use compare::{append_sort_key, sort_key};
 pub use list::List;
 pub use number::{DIGIT_STEPS, DIGITS_MAX, Exact, Half, Number};
 pub use operator::{Operator, binary, minus, plus};
+pub use statistics::{Spread, Statistic};
 pub use time::{Duration, Moment};
 pub use value::{Operand, Value, XSD, is_in_range};

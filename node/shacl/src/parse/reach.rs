@@ -142,7 +142,7 @@ impl Analysis<'_> {
                 both.merge(self.joined(pattern, &both)?);
                 conditions.iter().try_for_each(|condition| self.expression(condition, &both))?;
             }
-            Element::Minus(pattern) => _ = self.joined(pattern, &known.only_bound())?,
+            Element::Lateral(pattern) | Element::Minus(pattern) => _ = self.joined(pattern, &known.only_bound())?,
             Element::Bind(alias, Expression::Variable(variable)) => {
                 if let Some(steps) = known.only_bound().steps.remove(variable.as_str()) {
                     known.merge(Known::default().with(alias.as_str(), steps));

@@ -5,7 +5,8 @@ use crate::Child;
 use crate::algebra::{Aggregate, AggregateFunction, Expression};
 use crate::error::{Read, short};
 use crate::tokens::{Kind, Token};
-use oxrdf::Variable;
+use beam_functions::Statistic;
+use oxrdf::{NamedNode, Variable};
 use std::collections::HashMap;
 use std::mem::replace;
 
@@ -62,7 +63,8 @@ impl<'t> Parser<'t> {
             "AVG" => AggregateFunction::Avg,
             "MIN" => AggregateFunction::Min,
             "MAX" => AggregateFunction::Max,
-            _ => AggregateFunction::Sample,
+            "SAMPLE" => AggregateFunction::Sample,
+            _ => AggregateFunction::Named(NamedNode::new_unchecked(Statistic::iri_of(name))),
         };
         self.end_of_expression(open)?;
         self.end_aggregate(word, outer, Aggregate { function, argument, distinct })

@@ -6,7 +6,7 @@ use crate::algebra::{Aggregate, AggregateFunction, Expression, Operator};
 use crate::error::{Fault, Read, short};
 use crate::tokens::{Kind, Token};
 use crate::words::{self, AGGREGATES};
-use beam_functions::SpatialAggregate;
+use beam_functions::{SpatialAggregate, Statistic};
 use oxrdf::NamedNode;
 
 impl<'t> Parser<'t> {
@@ -255,11 +255,15 @@ impl<'t> Parser<'t> {
         let open = self.open()?;
         let distinct = self.take_word("DISTINCT")?;
         let spatial = SpatialAggregate::named(iri.as_str());
-        if distinct || spatial.is_some() {
+        let is_statistic = Statistic::named(iri.as_str()).is_some();
+        if distinct || spatial.is_some() || is_statistic {
             let outer = self.begin_aggregate(first)?;
             let arguments = self.rest_of_arguments(open)?;
             if spatial.is_some_and(|aggregate| !(1..=aggregate.arguments_max()).contains(&arguments.len())) {
                 return Err(first.wrong(format!("{} takes one geometry", short(first.text))));
+            }
+            if is_statistic && arguments.len() != 1 {
+                return Err(first.wrong(format!("{} takes one argument", short(first.text))));
             }
             let argument = arguments.into_iter().next();
             let aggregate = Aggregate { function: AggregateFunction::Named(iri), argument, distinct };
@@ -314,6 +318,9 @@ impl<'t> Parser<'t> {
         let word = self.advance()?;
         if !self.is("(") {
             return Ok(fault);
+        }
+        if let Some(message) = words::extension(word.text) {
+            return Ok(word.wrong(message));
         }
         let advice = match words::function_like(word.text) {
             Some(function) => format!("did you mean {function}?"),

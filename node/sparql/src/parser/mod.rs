@@ -86,7 +86,8 @@ fn parse<'t, T>(text: &'t str, options: Options<'t>, rule: fn(&mut Parser<'t>) -
     let (dialect, text) = Dialect::of(text);
     // Editors don't count a byte order mark as a column.
     let text = text.strip_prefix('\u{FEFF}').unwrap_or(text);
-    Parser::new(text, dialect, options).and_then(|mut parser| rule(&mut parser)).map_err(|fault| fault.in_text(text))
+    let read = |mut parser: Parser<'t>| rule(&mut parser).map_err(|fault| parser.naming_extension(fault));
+    Parser::new(text, dialect, options).and_then(read).map_err(|fault| fault.in_text(text))
 }
 
 /// A text that is being read.
@@ -120,6 +121,19 @@ struct Parser<'t> {
     /// The parts of the current group so far, and the triples that follow them.
     elements: Vec<Element>,
     triples: Vec<TriplePattern>,
+}
+
+impl Parser<'_> {
+    /// A better message for a mistake at a keyword of another store.
+    fn naming_extension(&self, fault: Fault) -> Fault {
+        let word = self.next;
+        // In an update, WITH names a graph.
+        let is_own = word.is_word("WITH") && !self.text[word.end()..].trim_start().starts_with('{');
+        if is_own || word.kind != Kind::Word || !fault.is_at(word.at) {
+            return fault;
+        }
+        crate::words::extension(word.text).map_or(fault, |message| word.wrong(message))
+    }
 }
 
 impl<'t> Parser<'t> {

@@ -7,6 +7,9 @@ use crate::tokens::Kind;
 use oxrdf::NamedNode;
 use oxrdf::vocab::rdf;
 
+/// The greatest number in a counted path.
+const REPETITIONS_MAX: usize = 32;
+
 impl Parser<'_> {
     /// Reads a path, which may be a single IRI.
     pub(super) fn path(&mut self) -> Read<Path> {
@@ -44,8 +47,48 @@ impl Parser<'_> {
             path = Path::OneOrMore(Box::new(path));
         } else if self.take("?")? {
             path = Path::ZeroOrOne(Box::new(path));
+        } else if self.is("{") {
+            path = self.counted(path)?;
         }
         Ok(if is_reverse { Path::Reverse(Box::new(path)) } else { path })
+    }
+
+    /// Reads `{n}`, `{n,m}`, `{n,}` or `{,m}` after a step, and writes the repetitions out. As in Jena, each way counts.
+    fn counted(&mut self, step: Path) -> Read<Path> {
+        let open = self.open()?;
+        let first = self.repetitions()?;
+        let [least, most] = if self.take(",")? { [first.or(Some(0)), self.repetitions()?] } else { [first, first] };
+        let Some(least) = least.filter(|_| self.is("}")) else {
+            return Err(self.wrong("braces after a property have its repetitions: :p{2}, :p{1,3}, :p{2,} or :p{,3}"));
+        };
+        self.close(open, "}")?;
+        if most.is_some_and(|most| most < least) {
+            return Err(Fault::new(open.at..self.end, "the smaller number of repetitions comes first: :p{1,3}"));
+        }
+        self.expand(2 * most.unwrap_or(least + 1) * step.bytes())?;
+
+        let none = || Path::Sequence(Vec::new());
+        let mut parts = vec![step.clone(); least];
+        match most {
+            None => parts.push(Path::ZeroOrMore(Box::new(step))),
+            Some(most) if most == least => {}
+            Some(most) if least == 0 => parts.push(Path::Alternative(vec![none(), up_to(&step, most)])),
+            Some(most) => parts[least - 1] = up_to(&step, most - least + 1),
+        }
+        Ok(if parts.len() == 1 { parts.remove(0) } else { Path::Sequence(parts) })
+    }
+
+    /// Reads a number of repetitions, if there is one.
+    fn repetitions(&mut self) -> Read<Option<usize>> {
+        if self.next.kind != Kind::Number {
+            return Ok(None);
+        }
+        let Some(count) = self.next.text.parse().ok().filter(|count| *count <= REPETITIONS_MAX) else {
+            return Err(
+                self.wrong(format!("a path repeats 0 to {REPETITIONS_MAX} times: for any number, write `+` or `*`"))
+            );
+        };
+        self.advance().map(|_| Some(count))
     }
 
     /// Reads what follows `!`. Properties with `^` exclude facts that are followed backwards (SPARQL 1.1 Query, 18.2.2.3).
@@ -95,4 +138,10 @@ impl Parser<'_> {
             _ => self.unexpected("a property"),
         }
     }
+}
+
+/// One step, or up to so many.
+fn up_to(step: &Path, most: usize) -> Path {
+    (1..most)
+        .fold(step.clone(), |rest, _| Path::Alternative(vec![step.clone(), Path::Sequence(vec![step.clone(), rest])]))
 }

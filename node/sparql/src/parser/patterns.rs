@@ -3,7 +3,7 @@
 use super::Parser;
 use super::triples::Template;
 use crate::algebra::{Element, Expression, Name, Pattern, TriplePattern, Values};
-use crate::error::{Fault, Read};
+use crate::error::{Fault, Read, short};
 use crate::place;
 use crate::tokens::{Kind, Token};
 use crate::words::{self, MODIFIERS, PATTERNS};
@@ -84,6 +84,7 @@ impl<'t> Parser<'t> {
                 let (pattern, conditions) = self.group_and_filters(keyword)?;
                 Element::Optional(pattern, conditions)
             }
+            "LATERAL" => self.lateral(word)?,
             "MINUS" => Element::Minus(self.hidden_group(keyword)?),
             "GRAPH" => {
                 let name = self.name("the IRI or variable of GRAPH")?;
@@ -95,6 +96,20 @@ impl<'t> Parser<'t> {
             "UNION" => return Err(word.wrong("UNION stands between two groups: { … } UNION { … }")),
             _ => return Err(word.wrong("a SELECT inside of a pattern has its own braces: { SELECT … }")),
         })
+    }
+
+    fn lateral(&mut self, keyword: Token<'t>) -> Read<Element> {
+        let left: HashSet<&str> = self.scope.names().collect();
+        self.options.budget.work(100 * left.len())?;
+        let pattern = self.group("LATERAL")?;
+        self.options.budget.work(self.end - keyword.at)?;
+        match assigned(&pattern, &|variable| left.contains(variable.as_str())) {
+            Some(variable) => Err(keyword.wrong(format!(
+                "`{}` has a value before LATERAL, so BIND, VALUES and AS cannot give it another: use a FILTER, or a new name",
+                short(&variable.to_string())
+            ))),
+            None => Ok(Element::Lateral(pattern)),
+        }
     }
 
     fn union(&mut self) -> Read<Pattern> {
@@ -227,6 +242,30 @@ impl<'t> Parser<'t> {
             _ if self.begins_literal() => Ok(Some(self.literal("a value")?.into())),
             _ => Ok(Some(self.term("a value")?.ground().expect("the template of VALUES allows only such terms"))),
         }
+    }
+}
+
+/// A variable of some kind to which BIND, VALUES or AS gives a value in the rows of a pattern.
+fn assigned<'p>(pattern: &'p Pattern, is_wanted: &dyn Fn(&Variable) -> bool) -> Option<&'p Variable> {
+    match pattern {
+        Pattern::Values(values) => values.variables.iter().find(|variable| is_wanted(variable)),
+        Pattern::Sequence(elements) => elements.iter().find_map(|element| match element {
+            Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) => assigned(inner, is_wanted),
+            Element::Bind(variable, _) => is_wanted(variable).then_some(variable),
+            Element::Minus(_) => None,
+        }),
+        Pattern::Union(branches) => branches.iter().find_map(|branch| assigned(branch, is_wanted)),
+        Pattern::Project(inner, kept) | Pattern::Group(inner, kept, _) => {
+            let kept: HashSet<&Variable> = kept.iter().filter(|variable| is_wanted(variable)).collect();
+            assigned(inner, &|variable| kept.contains(variable))
+        }
+        Pattern::Filter(inner, _)
+        | Pattern::Graph(_, inner)
+        | Pattern::OrderBy(inner, _)
+        | Pattern::Distinct(inner)
+        | Pattern::Reduced(inner)
+        | Pattern::Slice(inner, ..) => assigned(inner, is_wanted),
+        Pattern::Triples(_) | Pattern::Path(_) | Pattern::Service(..) => None,
     }
 }
 

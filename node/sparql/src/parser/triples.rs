@@ -4,6 +4,7 @@
 
 use super::{Parser, STAR_VERSION};
 use crate::algebra::{Element, Name, Path, PathPattern, Pattern, QUOTED, Quads, TermPattern, TriplePattern};
+use crate::dialect::Peer;
 use crate::error::{Fault, Read};
 use crate::tokens::Kind;
 use crate::words::PATTERNS;
@@ -88,6 +89,10 @@ impl Parser<'_> {
     }
 
     fn template_triples(&mut self, template: Template) -> Read {
+        if self.is_word("GRAPH") && template.name.starts_with("CONSTRUCT") && !self.is_for(Peer::Fuseki) {
+            let advice = "select the graph with SELECT, or use the routes of Fuseki (docs/applications/peers.md)";
+            return Err(self.wrong(format!("GRAPH in the template of CONSTRUCT is an extension of Jena: {advice}")));
+        }
         if let Some(keyword) = self.word_of(&PATTERNS) {
             return Err(self.wrong(format!("{} takes only triples: {keyword} belongs in WHERE", template.name)));
         }

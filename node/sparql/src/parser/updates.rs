@@ -3,7 +3,7 @@
 use super::Parser;
 use super::triples::Template;
 use crate::algebra::{
-    Dataset, Element, Graphs, Modify, Name, Operation, Pattern, Quads, Transfer, TriplePattern, Update,
+    Dataset, Element, Graphs, Modify, Name, Operation, Pattern, Place, Quads, Transfer, TriplePattern, Update,
 };
 use crate::dialect::Peer;
 use crate::error::{Fault, Read};
@@ -17,10 +17,13 @@ impl Parser<'_> {
     /// Reads a whole update. One without operations is valid.
     pub(super) fn update(&mut self) -> Read<Update> {
         let mut operations = Vec::new();
+        let mut places = Vec::new();
         loop {
+            let prologue = self.text.len() - self.next.at;
             self.prologue()?;
+            let start = self.text.len() - self.next.at;
             if self.next.kind == Kind::End {
-                return Ok(Update { operations });
+                return Ok(Update { operations, places });
             }
             let Some(keyword) = self.word_of(&UPDATES) else { return Err(self.no_request(&UPDATES)) };
             self.advance()?;
@@ -35,6 +38,11 @@ impl Parser<'_> {
                 operations.push(Operation::Require { graph: graph.clone(), skips: silent.then_some(1) });
             }
             operations.push(operation);
+            places.push(Place { prologue, start, end: self.text.len() - self.end });
+            // A transfer and its requirement share one text, whose declarations count once.
+            if places.len() < operations.len() {
+                places.push(Place { prologue: start, ..places[places.len() - 1] });
+            }
             if !self.take(";")? && self.next.kind != Kind::End {
                 return Err(self.no_semicolon());
             }

@@ -9,7 +9,8 @@ use crate::query::ViewData;
 use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{
-    Event, Limits, MEMORY_BYTES, Options, QueryError, Resources, Rights, ScratchSpace, UnusableValues, execute_fragment,
+    Event, Limits, MEMORY_BYTES, Options, QueryError, Reads, Resources, Rights, ScratchSpace, UnusableValues,
+    execute_fragment,
 };
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, in_database, request_text};
@@ -107,6 +108,7 @@ impl ViewService {
                 repeatable,
                 schemas: Some(self.memo().schemas.clone()),
                 version: Some(at),
+                reads: asked.solves_update.then(Reads::default),
                 ..self.options(limits, asked.tenant.as_ref())
             },
         );
@@ -127,14 +129,19 @@ impl ViewService {
             let choices = task.choices;
             let settings = choices.need_settings().then(|| data.settings()).transpose()?;
             options.limits = choices.apply(settings.unwrap_or_default(), options.limits);
+            let solves_update = options.reads.is_some();
             let mut events = task.execute(&data, options);
-            while let Some(event) = events.try_next().await? {
+            let refusal = |error: QueryError| if solves_update { error.in_update() } else { error };
+            while let Some(event) = events.try_next().await.map_err(refusal)? {
                 let chunk = match event {
                     Event::Head(shape) => ResultChunk::Head(shape),
                     Event::Rows(rows) => ResultChunk::Rows(rows),
                     Event::End(summary) => {
                         if let Some(notice) = unusable.as_ref().and_then(UnusableValues::notice) {
                             out.emit(ResultChunk::Rows(notice.into_rows().into())).await;
+                        }
+                        if solves_update {
+                            out.emit(ResultChunk::Reads(summary.reads.patterns())).await;
                         }
                         ResultChunk::End { facts: summary.facts, plan: summary.plan }
                     }

@@ -169,11 +169,13 @@ impl<'a> Substitution<'a> {
         for mut element in take(elements) {
             let mut before = Row::default();
             let mut after = Row::default();
-            if let (Element::Join(pattern) | Element::Optional(pattern, _), true) = (&element, has_minus) {
+            if let (Element::Join(pattern) | Element::Optional(pattern, _) | Element::Lateral(pattern), true) =
+                (&element, has_minus)
+            {
                 on_the_left.extend(self.bound_in_scope(pattern)?);
             }
             match &mut element {
-                Element::Join(pattern) => self.pattern(pattern)?,
+                Element::Join(pattern) | Element::Lateral(pattern) => self.pattern(pattern)?,
                 Element::Optional(pattern, conditions) => {
                     self.pattern(pattern)?;
                     conditions.iter_mut().try_for_each(|condition| self.expression(condition, &mut before))?;

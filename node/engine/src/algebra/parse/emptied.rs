@@ -101,7 +101,9 @@ impl<'a> Matches<'a> {
         match element {
             Element::Join(pattern) => self.add(pattern),
             Element::Optional(pattern, _) => self.add_branch(pattern),
-            Element::Minus(pattern) => pattern.variables(&mut |variable| self.restrict(variable)),
+            Element::Lateral(pattern) | Element::Minus(pattern) => {
+                pattern.variables(&mut |variable| self.restrict(variable))
+            }
             Element::Bind(variable, _) => self.restrict(variable),
         }
     }

@@ -9,10 +9,12 @@ mod template_graphs;
 mod written;
 
 pub use emptied::Emptied;
+use oxrdf::Variable;
+use std::collections::BTreeMap;
 pub use written::{Request, Written, decode};
 
 use super::bindings::Substitution;
-use super::rewrite::{Rewriter, resolve_dataset};
+use super::rewrite::{Rewriter, expand_labels, resolve_dataset};
 use crate::QueryError;
 use crate::limits::Limits;
 use crate::limits::memory::{Held, Memory};
@@ -20,7 +22,7 @@ use crate::limits::meter::Meter;
 use all_graphs::delete_from_all_graphs;
 use beam_rdf::convert::check_iri;
 use beam_rdf::prefixes::COMMON;
-use beam_sparql::algebra::{self, Form, Operation};
+use beam_sparql::algebra::{self, Form, Operation, Place};
 use beam_wire::env::Env;
 use beam_wire::message::request::{TemplateGraphs, UpdateOptions};
 use beam_wire::message::scope::Dataset;
@@ -39,6 +41,8 @@ pub struct Query {
     pub(crate) is_explicit: bool,
     /// The hash of the text, the base and the bindings. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
     pub(crate) hash: blake3::Hash,
+    /// The variables of each triple that its rows fill, if it is the WHERE of an update that makes no blank nodes.
+    pub(crate) templates: Option<Vec<Vec<Variable>>>,
     pub(crate) footprint: Footprint,
 }
 
@@ -55,6 +59,9 @@ pub struct Update {
     /// Whether it has SERVICE or LOAD.
     pub calls_out: bool,
     pub(crate) operations: Vec<Operation>,
+    /// Where the operations are written, and which of these places each DELETE or INSERT with a WHERE has, by its position.
+    pub(crate) places: Vec<Place>,
+    pub(crate) written: BTreeMap<usize, usize>,
     pub(crate) footprint: Footprint,
 }
 
@@ -110,6 +117,7 @@ impl<'a> Text<'a> {
             let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
             let mut query =
                 beam_sparql::parse_query(self.sparql, &self.options(&bound, meter)).map_err(|e| refusal(e, meter))?;
+            expand_labels(&mut query.pattern, meter)?;
             substitution.query(&mut query)?;
             let mut rewriter = Rewriter::new(meter);
             rewriter.pattern(&mut query.pattern)?;
@@ -124,21 +132,26 @@ impl<'a> Text<'a> {
             hasher.update(&codec::encode(&self.bindings));
         }
         let is_explicit = resolve_dataset(&mut algebra.dataset)?.is_some();
-        Ok(Query { algebra, is_explicit, calls_out, hash: hasher.finalize(), footprint })
+        Ok(Query { algebra, is_explicit, calls_out, hash: hasher.finalize(), templates: None, footprint })
     }
 
     /// Parses an update, as [`Text::query`] does a query.
     pub async fn update(self, limits: &Limits, env: &Env) -> Result<Update, QueryError> {
         let mut calls_out = false;
         let bound = Vec::from_iter(self.bindings.iter().map(|(name, _)| name.as_str()));
-        let (operations, footprint) = metered(limits, env, |meter| {
+        let ((operations, places, written), footprint) = metered(limits, env, |meter| {
             let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
             let update =
                 beam_sparql::parse_update(self.sparql, &self.options(&bound, meter)).map_err(|e| refusal(e, meter))?;
             let mut operations = Vec::with_capacity(update.operations.len());
-            for mut operation in update.operations {
+            let mut written = BTreeMap::new();
+            for (place, mut operation) in update.operations.into_iter().enumerate() {
                 self.give_dataset(&mut operation, meter)?;
                 limits.rights.check_source(&operation)?;
+                if let Operation::Modify(modify) = &mut operation {
+                    expand_labels(&mut modify.pattern, meter)?;
+                    written.insert(operations.len(), place);
+                }
                 substitution.operation(&mut operation)?;
                 if let Some(graphs) = self.template_graphs {
                     template_graphs::give(graphs, &mut operation, meter)?;
@@ -150,10 +163,10 @@ impl<'a> Text<'a> {
                 rewriter.operation(operation, &mut operations)?;
                 calls_out |= rewriter.calls_out;
             }
-            Ok(operations)
+            Ok((operations, update.places, written))
         })
         .await?;
-        Ok(Update { operations, calls_out, footprint })
+        Ok(Update { operations, places, written, calls_out, footprint })
     }
 
     fn options<'m>(&'m self, pre_bound: &'m [&'m str], meter: &'m Meter<'_>) -> beam_sparql::Options<'m> {

@@ -89,7 +89,11 @@ impl<'a> Rewriter<'a> {
     /// Rewrites a pattern, after all that is below it.
     pub fn pattern(&mut self, pattern: &mut Pattern) -> Result {
         self.meter.spend(NODE_STEPS)?;
-        if let Pattern::Service(_, group, clause) = pattern {
+        if let Pattern::Triples(triples) = pattern {
+            triples.retain(|triple| !extensions::is_hint(triple.predicate.as_str()));
+        }
+        if let Pattern::Service(name, group, clause) = pattern {
+            extensions::check_service(name.as_str())?;
             return self.service(group, clause);
         }
         let mut outcome = Ok(());
@@ -222,7 +226,7 @@ impl<'a> Rewriter<'a> {
                     .collect::<Result<_>>()
                     .map(Pattern::Union);
             }
-            Path::Sequence(parts) => {
+            Path::Sequence(parts) if !parts.is_empty() => {
                 let mut elements = Vec::new();
                 let mut from = None;
                 for (position, part) in parts.iter().enumerate() {

@@ -98,6 +98,7 @@ fn usage(pattern: &Pattern, graph: &Variable) -> Option<Usage> {
                 let is_named = usage(inner, graph)?.is_named;
                 looked_at(before, is_named || conditions.iter().any(|condition| reads(condition, graph)))
             }
+            Element::Lateral(inner) => looked_at(before, usage(inner, graph)?.is_named),
             Element::Minus(inner) => (!before.is_named && !names(inner, graph)).then_some(before),
             Element::Bind(variable, _) if variable == graph => None,
             Element::Bind(_, expression) => looked_at(before, reads(expression, graph)),

@@ -11,12 +11,14 @@
 mod algebra;
 mod extensions;
 mod graph;
+mod labels;
 mod noticed;
 pub mod relations;
 mod special_graphs;
 mod variables;
 
 pub use extensions::{TEXT_QUERY, instead_of_function};
+pub use labels::expand_labels;
 pub use noticed::noticed;
 pub use special_graphs::{check_written_graph, graphs_meant_by, resolve_dataset};
 pub use variables::in_scope;
@@ -72,6 +74,16 @@ listed! {
         SemiJoin,
         /// `FILTER(?x = :a)`, also with strings, IN and `||`, adds a table of those terms, so that the join can look them up.
         Constants,
+        /// `FILTER(?s = :a || ?o = :a)` adds a table with a row for each side, so that the join can look up both.
+        Alternatives,
+        /// A filter or a pattern with a variable that BIND has only renamed counts for the original, too.
+        Definitions,
+        /// An OPTIONAL is a plain join if a filter drops the rows in which it finds nothing, so that the join can begin with it.
+        RequiredOptional,
+        /// Below DISTINCT, EXISTS, ASK and templates, a join drops repeated rows, and stops at the first match of what only has to exist.
+        Sets,
+        /// If no triple of a template has all variables, the pattern may run for each by itself, so that their values are not multiplied.
+        SplitTemplates,
         /// `FILTER(?x > 5)` and the like give ranges of ids to the patterns with that object, so that a view reads only those.
         ObjectRanges,
         /// `FILTER(?a = ?b)` copies an IRI, a blank node or a string from one variable to the other, so that it can be looked up.

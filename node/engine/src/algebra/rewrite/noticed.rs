@@ -33,7 +33,11 @@ pub fn noticed(pattern: &Pattern, meter: &Meter<'_>) -> Result<BTreeSet<Variable
                         add_variables(child, &bound, &mut found);
                     }
                 });
-                if let Element::Join(inner) | Element::Optional(inner, _) | Element::Minus(inner) = element {
+                if let Element::Join(inner)
+                | Element::Optional(inner, _)
+                | Element::Lateral(inner)
+                | Element::Minus(inner) = element
+                {
                     found.extend(noticed(inner, meter)?);
                 }
                 if let Element::Join(inner) = element {

@@ -33,7 +33,9 @@ fn add_in_scope<'p>(pattern: &'p Pattern, places: &mut Vec<&'p Variable>) -> usi
         Pattern::Sequence(elements) => {
             for element in elements {
                 match element {
-                    Element::Join(inner) | Element::Optional(inner, _) => below += add_in_scope(inner, places),
+                    Element::Join(inner) | Element::Optional(inner, _) | Element::Lateral(inner) => {
+                        below += add_in_scope(inner, places)
+                    }
                     Element::Bind(variable, _) => places.push(variable),
                     Element::Minus(_) => below += 1,
                 }
@@ -69,7 +71,7 @@ pub fn certain<'p>(pattern: &'p Pattern, meter: &Meter<'_>) -> Result<HashSet<&'
         }
         Pattern::Sequence(elements) => {
             for element in elements {
-                if let Element::Join(inner) = element {
+                if let Element::Join(inner) | Element::Lateral(inner) = element {
                     variables.extend(certain(inner, meter)?);
                 }
             }

@@ -23,6 +23,7 @@ impl<'a> Builder<'_, 'a> {
         match consumer {
             Consumer::Top(sort) if keeps_rows => self.add_top(sort),
             _ if self.are_few(self.rows()) => {}
+            Consumer::First => self.star.begins_small = true,
             // OPTIONAL would put the rows into an order that depends on the limit, and pages of a result would overlap.
             Consumer::Slice { skip, take } if keeps_rows && rest.iter().all(|i| join.steps[i].is_expression()) => {
                 self.star.limit = Some(skip.saturating_add(*take));

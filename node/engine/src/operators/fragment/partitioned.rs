@@ -47,7 +47,11 @@ impl Partitioned {
         let needs_all = self.has_groups || cx.setup.reads_all || !cx.setup.has_limit;
         let is_spread = self.incoming.iter().all(|pattern| has_many_objects(cx, *pattern));
         let is_found = self.has_outgoing || self.incoming.iter().any(|pattern| pays_scan_by_object(cx, *pattern));
-        needs_all && is_spread && is_found && plan.cost(cx, &Bits::default(), 1.0).work > cx.few_rows()
+        let is_large = || {
+            let work = plan.cost(cx, &Bits::default(), 1.0).work;
+            work > cx.few_rows() && !cx.keeps_to_keys(work)
+        };
+        needs_all && is_spread && is_found && is_large()
     }
 
     /// `number` is that of its operator.
@@ -59,6 +63,10 @@ impl Partitioned {
         }
         let rows = try_fn_stream(move |out| async move {
             let views = cx.data.fragments().expect("its site sends fragments");
+            let mut triples = Vec::new();
+            plan.triples(&mut |triple| triples.push(triple));
+            triples.into_iter().try_for_each(|triple| triple.record(cx, &Batch::of(1)))?;
+
             let spool = cx.spool();
             let replies = views.run(&self.fragment(cx), &spool, usize::MAX).await?;
             let replies = replies.filter(|replies| !replies.iter().any(|reply| reply.lacks_term()));

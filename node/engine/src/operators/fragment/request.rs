@@ -72,7 +72,7 @@ impl<'a> Star<'a> {
         let of_first = Situation::of(cx, self.first, bound, rows, &self.vars);
         // Only what has keys can have a table, which must have all rows.
         let can_read_all = self.centre == SUBJECT || pays_scan_by_object(cx, self.first.number);
-        let has_keys = bound.meets(&self.vars) && self.limit.is_none() && can_read_all;
+        let has_keys = bound.meets(&self.vars) && self.limit.is_none() && !self.begins_small && can_read_all;
         Situation { is_star: true, facts: self.facts, has_keys, ..of_first }
     }
 
@@ -138,6 +138,16 @@ impl<'a> Star<'a> {
         Scan::new(request.clone().replies(cx), move |reply| request.clone().rows_of(cx, reply))
     }
 
+    /// Adds what the views read for some keys to the read set. A pattern that is no step of a join has recorded its own keys.
+    fn record(&self, cx: Cx<'_>, keys: &Batch) -> Result<()> {
+        if !cx.has_read_set() || self.steps.is_empty() {
+            return Ok(());
+        }
+        let mut triples = vec![self.first];
+        self.further.iter().for_each(|step| step.triples(&mut |triple| triples.push(triple)));
+        triples.into_iter().try_for_each(|triple| triple.record(cx, keys))
+    }
+
     fn columns(&self, given: &Bits, wanted: &Bits) -> Columns {
         let found = &self.vars - given;
         let aggregated = self.partials.iter().fold(Bits::default(), |all, partial| &all | &partial.reads);
@@ -192,7 +202,7 @@ impl<'a> Star<'a> {
 
         let delays_first_rows = !columns.is_counted && cx.state.facts.load(Relaxed) == 0 && expected > full_rows;
         let needs_all = cx.setup.reads_all || keys > 1 || self.limit.is_some();
-        let begins_small = !needs_all && (cx.setup.has_limit || delays_first_rows);
+        let begins_small = self.begins_small || !needs_all && (cx.setup.has_limit || delays_first_rows);
         let few = full_rows * if expected > rows_max { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
         let spread = match self.centre() {
             Slot::Constant(_) => Spread::Constant,
@@ -249,6 +259,7 @@ impl<'a> Star<'a> {
         let centre = self.centre().var().filter(|_| self.has_incoming).map(name);
         let options = PartialOptions {
             centre,
+            is_set: self.is_set,
             tenant: cx.options.limits.resources.pool.tenant_name(),
             ..PartialOptions::default()
         };
@@ -261,6 +272,7 @@ impl<'a> Request<'a> {
     fn replies(self: Arc<Self>, cx: Cx<'a>) -> BoxStream<'a, Result<Reply>> {
         Box::pin(try_fn_stream(move |out| async move {
             let Request { star, keys, columns, .. } = &*self;
+            star.record(cx, keys)?;
             let wanted = star.options(cx, columns).await?;
             if keys.is_unit() {
                 cx.state.kept.note_scan(star.fanout as usize);

@@ -177,7 +177,7 @@ mod tests {
 
     /// The fragment that begins with the first pattern of a query.
     fn fragment(query: &str) -> String {
-        let site = Site::Api { has_fragments: true, has_read_set: false };
+        let site = Site::Api { has_fragments: true };
         let text = run(with_plan(&Memory::default(), query, Some(site), async |cx, plan| {
             let mut node = &plan.root;
             loop {

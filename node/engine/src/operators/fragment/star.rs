@@ -1,7 +1,8 @@
 //! Star join, pushed down: some steps of a join run inside the views, which send only the finished rows.
 //!
 //! For `?s :name ?n ; :age ?a . ?fan :likes ?s FILTER(?a > 60)`, each partition gets one [request](super::request) instead
-//! of one for each pattern. It is chosen at an api node outside of transactions, whenever more than a pattern can travel.
+//! of one for each pattern. It is chosen at an api node, whenever more than a pattern can travel. The api node does not
+//! learn the keys of the further patterns, so a transaction sends only large stars.
 //!
 //! The *centre* is the subject or the object of the first pattern, whichever gets more [arms](super::arms).
 
@@ -10,7 +11,7 @@ use super::sparql::FragmentText;
 use crate::Result;
 use crate::context::Cx;
 use crate::limits::lock;
-use crate::limits::tuning::SKIPPED_PER_FACT;
+use crate::limits::tuning::{LOCAL_KEY, SKIPPED_PER_FACT};
 use crate::plan::{Action, Consumer, Join, Partial, Place, Sort, Step, Triple};
 use crate::rows::batch::{Batch, Var};
 use crate::rows::bits::Bits;
@@ -47,6 +48,10 @@ pub struct Star<'a> {
     /// No more rows are needed, or only the first in the order of its text.
     pub(super) limit: Option<usize>,
     pub(super) is_sorted: bool,
+    /// Its first rows may be enough.
+    pub(super) begins_small: bool,
+    /// It does not matter how often a row comes.
+    pub(super) is_set: bool,
     /// Of so many first rows, only the number is needed.
     pub(super) skipped: usize,
     /// The rows that are expected for a key.
@@ -85,6 +90,8 @@ impl<'a> Star<'a> {
             filters: Vec::new(),
             limit: None,
             is_sorted: false,
+            begins_small: false,
+            is_set: false,
             skipped: 0,
             fanout: first.fanout(cx, bound),
             facts: first.facts(cx),
@@ -93,15 +100,19 @@ impl<'a> Star<'a> {
 
     /// The chosen step with all that can run in the same fragment; none if that is only a pattern.
     pub fn at(cx: Cx<'_>, place: Place<'_, 'a>) -> Result<Option<Self>> {
-        if !cx.setup.site.combines_patterns() {
+        if !cx.setup.site.sends_fragments() {
             return Ok(None);
         }
         let Some(begun) = Builder::begin(cx, place)? else { return Ok(None) };
+        if cx.keeps_to_keys(begun.rows() * LOCAL_KEY) {
+            return Ok(None);
+        }
         let Some(mut builder) = begun.around_better_centre()? else { return Ok(None) };
         builder.serve_consumer();
         builder.add_filters()?;
-        let star = builder.star;
-        let does_more = !star.text.is_single_pattern() || star.limit.is_some() || !star.filters.is_empty();
+        let star = Star { is_set: place.join.is_set && builder.star.partials.is_empty(), ..builder.star };
+        let is_cut = star.limit.is_some() || star.begins_small;
+        let does_more = !star.text.is_single_pattern() || is_cut || !star.filters.is_empty();
         Ok((does_more && star.steps.contains(place.chosen)).then_some(star))
     }
 

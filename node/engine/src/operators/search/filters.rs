@@ -5,10 +5,12 @@
 
 use crate::Result;
 use crate::context::Cx;
+use crate::limits::lock;
 use crate::limits::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
 use beam_sparql::algebra::Expression;
 use beam_text::{substrings_of_regex, substrings_of_text};
 use beam_wire::TermId;
+use beam_wire::fact::Pattern;
 use beam_wire::graphs::Graphs;
 use beam_wire::message::search::{Search, TextQuery, TextStatistics};
 use beam_wire::settings::IndexDefinition;
@@ -59,7 +61,7 @@ impl Probe {
     /// At least the objects that pass; none if there is no index, or if they are many. `work` is that of the query without them.
     pub async fn candidates(self, cx: Cx<'_>, work: f64) -> Result<Option<Vec<TermId>>> {
         let facts = cx.setup.statistics.counts(self.triple).facts.min(work);
-        if facts <= cx.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64 {
+        if cx.keeps_to_keys(work) || facts <= cx.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64 {
             return Ok(None);
         }
         let mut defined = cx.data.indexes(false).await?.into_iter().filter_map(IndexDefinition::text);
@@ -76,6 +78,10 @@ impl Probe {
             statistics,
         };
         let hits = super::in_index(cx, search).await?.filter(|hits| hits.len() <= max);
+        if let (Some(reads), Some(_)) = (&cx.state.reads, &hits) {
+            let all = |graph| Pattern { subject: None, predicate: Some(self.predicate), object: None, graph };
+            lock(reads).extend(&Vec::from_iter(self.graphs.patterns().into_iter().map(all)));
+        }
         Ok(hits.map(|hits| hits.iter().map(|hit| hit.fact.object).collect()))
     }
 }

@@ -3,7 +3,7 @@
 use super::TRANSITIONS_MAX;
 use crate::Result;
 use crate::context::Cx;
-use crate::plan::{Action, Join, Mode, Path, Step, Triple};
+use crate::plan::{Action, Join, Path, Step, Triple};
 use crate::rows::batch::Batch;
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;
@@ -29,7 +29,7 @@ pub fn plan(
     pending: &Bits,
     batch: &Batch,
 ) -> Result<Option<(Traversal, Graphs)>> {
-    if !cx.setup.site.combines_patterns() || cx.state.traversed.has_ended() {
+    if !cx.setup.site.sends_fragments() || cx.has_read_set() || cx.state.traversed.has_ended() {
         return Ok(None);
     }
     let Some(planner) = Planner::of(cx, join, chosen, pending, &batch.vars(), batch.len as f64)? else {
@@ -84,8 +84,11 @@ enum Need {
 
 impl<'a> Planner<'a> {
     fn of(cx: Cx<'a>, join: &Join, chosen: usize, pending: &Bits, bound: &Bits, rows: f64) -> Result<Option<Self>> {
-        let can_traverse =
-            || cx.setup.site.combines_patterns() && cx.data.fragments().is_some_and(|views| views.can_traverse());
+        let can_traverse = || {
+            cx.setup.site.sends_fragments()
+                && !cx.has_read_set()
+                && cx.data.fragments().is_some_and(|views| views.can_traverse())
+        };
         if rows > facts_max(cx) / 2.0 || !can_traverse() {
             return Ok(None);
         }
@@ -123,9 +126,7 @@ impl<'a> Planner<'a> {
             }
             let nested = |i: usize| match &join.steps[i].action {
                 Action::Union(branches) => Some((i, &branches[..], true)),
-                Action::Correlated { pattern, mode, .. } => {
-                    Some((i, std::slice::from_ref(pattern), matches!(mode, Mode::Optional)))
-                }
+                Action::Correlated { pattern, mode, .. } => Some((i, std::slice::from_ref(pattern), mode.joins())),
                 _ => None,
             };
             let Some((i, patterns, binds)) = connected().find_map(nested) else { break };

@@ -43,7 +43,10 @@ pub fn execute_fragment<'a>(
         cx.setup.site = if request.options.is_select { Site::View } else { Site::Fragment };
         cx.setup.is_confined_fragment = piece.sparql.ends_with(crate::context::statistics::CONFINED);
         cx.setup.centre = request.options.centre.clone().map(|name| Centre { name, left_out: Vec::new() });
-        let compiled = compile(&mut cx, &query.algebra).await?;
+        let mut compiled = compile(&mut cx, &query.algebra).await?;
+        if request.options.is_set {
+            compiled.root.read_as_set();
+        }
         cx.setup.reads_all = request.wanted.limit.is_none();
 
         if let Some(centre) = &mut cx.setup.centre {

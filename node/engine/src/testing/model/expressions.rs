@@ -85,7 +85,7 @@ impl<'q> Scope<'_, 'q> {
             AggregateFunction::Sum => beam_functions::Aggregate::Sum,
             AggregateFunction::Avg => beam_functions::Aggregate::Avg,
             AggregateFunction::GroupConcat(separator) => beam_functions::Aggregate::GroupConcat(separator.clone()),
-            AggregateFunction::Named(_) => return Err(Failure::Undetermined),
+            AggregateFunction::Named(iri) => beam_functions::Aggregate::named(iri.as_str()).ok_or(Failure::Refused)?,
         };
         let mut accumulator = function.start();
         values.into_iter().flatten().for_each(|term| accumulator.accumulate(term, &Unlimited).unwrap());

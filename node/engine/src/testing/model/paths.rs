@@ -29,6 +29,7 @@ impl<'q> Scope<'_, 'q> {
             Path::Alternative(parts) => {
                 parts.iter().map(|part| self.pairs(part, from, to)).collect::<Result<Vec<_>>>()?.concat()
             }
+            Path::Sequence(parts) if parts.is_empty() => self.of_length_zero(from, to),
             Path::Sequence(parts) => {
                 let mut pairs = self.pairs(&parts[0], from, None)?;
                 for (position, part) in parts.iter().enumerate().skip(1) {

@@ -102,6 +102,12 @@ impl<'q> Scope<'_, 'q> {
                     rows = self.bounded(rows)?;
                 }
             }
+            Element::Lateral(pattern) => {
+                for row in &left {
+                    rows.extend(Scope { constants: row, ..self }.evaluate(pattern)?);
+                    rows = self.bounded(rows)?;
+                }
+            }
             Element::Minus(pattern) => {
                 let right = self.evaluate(pattern)?;
                 self.spend(left.len() * right.len())?;
@@ -236,7 +242,9 @@ fn is_in_scope(pattern: &Pattern, name: &str) -> bool {
 
 fn any_binds(elements: &[Element], name: &str) -> bool {
     elements.iter().any(|element| match element {
-        Element::Join(pattern) | Element::Optional(pattern, _) => is_in_scope(pattern, name),
+        Element::Join(pattern) | Element::Optional(pattern, _) | Element::Lateral(pattern) => {
+            is_in_scope(pattern, name)
+        }
         Element::Bind(variable, _) => variable.as_str() == name,
         Element::Minus(_) => false,
     })

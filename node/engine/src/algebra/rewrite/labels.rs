@@ -1,0 +1,282 @@
+//! The label service of Wikibase, as plain SPARQL over the database's own facts.
+//!
+//! `SERVICE wikibase:label { bd:serviceParam wikibase:language "fr,en" }` binds `?xLabel`, `?xAltLabel` and `?xDescription` for each `?x`,
+//! if its SELECT mentions them and no pattern binds them. With triples such as `?x rdfs:label ?name`, it binds just their objects.
+//!
+//! The service runs after all other parts of its group. It takes the texts of the first language that has any, and joins several by
+//! commas. A missing label is the id of the entity, or else the text of the term.
+
+use super::extensions::is_hint;
+use super::variables::in_scope;
+use crate::algebra::parse::refusal;
+use crate::limits::meter::Meter;
+use crate::{QueryError, Result};
+use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern};
+use beam_sparql::{Child, LABEL_SERVICE};
+use oxrdf::vocab::rdfs;
+use oxrdf::{Literal, NamedNodeRef, Variable};
+use std::collections::BTreeSet;
+use std::mem::take;
+
+const LANGUAGE: &str = "http://wikiba.se/ontology#language";
+const ENTITIES: &str = "http://www.wikidata.org/entity/";
+/// The query page of Wikidata replaces this by its user's language.
+const AUTO_LANGUAGE: &str = "[auto_language]";
+/// The rank of a language has three digits.
+const LANGUAGES_MAX: usize = 1000;
+
+/// The endings of the variables that are bound by their names, each with its predicate.
+const ENDINGS: [(&str, NamedNodeRef<'_>); 3] = [
+    ("AltLabel", NamedNodeRef::new_unchecked("http://www.w3.org/2004/02/skos/core#altLabel")),
+    ("Label", rdfs::LABEL),
+    ("Description", NamedNodeRef::new_unchecked("http://schema.org/description")),
+];
+
+/// Replaces each label service in the pattern of a query or an update.
+pub fn expand_labels(pattern: &mut Pattern, meter: &Meter<'_>) -> Result<()> {
+    if !has_service(Child::Pattern(pattern)) {
+        return Ok(());
+    }
+    Labels { meter, made: 0 }.select(pattern)
+}
+
+fn has_service(node: Child<&Pattern, &Expression, &Variable>) -> bool {
+    let mut is_found = false;
+    match node {
+        Child::Pattern(pattern @ Pattern::Service(..)) => return is_service(pattern),
+        Child::Pattern(Pattern::Triples(_) | Pattern::Values(_)) | Child::Variable(_) => {}
+        Child::Pattern(pattern) => pattern.children(&mut |child| is_found = is_found || has_service(child)),
+        Child::Expression(expression) => expression.children(&mut |child| is_found = is_found || has_service(child)),
+    }
+    is_found
+}
+
+fn is_service(pattern: &Pattern) -> bool {
+    matches!(pattern, Pattern::Service(Name::Iri(iri), ..) if iri.as_str() == LABEL_SERVICE)
+}
+
+struct Labels<'a> {
+    meter: &'a Meter<'a>,
+    /// How many texts it has looked up.
+    made: usize,
+}
+
+/// The variables that a SELECT mentions, and that none of its triple patterns, tables and AS binds.
+type Unbound = BTreeSet<Variable>;
+
+impl Labels<'_> {
+    /// Expands the services of a SELECT, or of a whole pattern without one.
+    fn select(&mut self, pattern: &mut Pattern) -> Result<()> {
+        let mut unbound = BTreeSet::new();
+        let mut bound = BTreeSet::new();
+        let mut visited = 0;
+        sort_variables(Child::Pattern(pattern), &mut [&mut unbound, &mut bound], &mut visited);
+        self.meter.spend(200 * visited)?;
+        let names = &unbound - &bound;
+
+        match pattern {
+            Pattern::Project(inner, _) => self.visit(Child::Pattern(inner), &names),
+            other => self.visit(Child::Pattern(other), &names),
+        }
+    }
+
+    fn visit(&mut self, node: Child<&mut Pattern, &mut Expression, &mut Variable>, names: &Unbound) -> Result<()> {
+        let mut children = Vec::new();
+        match node {
+            Child::Pattern(pattern @ Pattern::Project(..)) => return self.select(pattern),
+            Child::Pattern(pattern) if is_service(pattern) => {
+                *pattern = Pattern::Sequence(vec![Element::Join(take(pattern))]);
+                return self.visit(Child::Pattern(pattern), names);
+            }
+            Child::Pattern(Pattern::Sequence(elements)) => return self.group(elements, names),
+            Child::Pattern(Pattern::Service(..)) | Child::Variable(_) => {}
+            Child::Pattern(pattern) => pattern.children_mut(&mut |child| children.push(child)),
+            Child::Expression(expression) => expression.children_mut(&mut |child| children.push(child)),
+        }
+        children.into_iter().try_for_each(|child| self.visit(child, names))
+    }
+
+    /// A service runs after the other patterns of its group, but before the first BIND that may read what it binds.
+    fn group(&mut self, elements: &mut Vec<Element>, names: &Unbound) -> Result<()> {
+        let is_asked = |element: &Element| match element {
+            Element::Join(pattern) => is_service(pattern),
+            Element::Optional(pattern, conditions) => is_service(pattern) && conditions.is_empty(),
+            _ => false,
+        };
+        let services = Vec::from_iter(elements.extract_if(.., |element| is_asked(element)));
+        let mut children = Vec::new();
+        elements.iter_mut().for_each(|element| element.children_mut(&mut |child| children.push(child)));
+        children.into_iter().try_for_each(|child| self.visit(child, names))?;
+
+        for service in services {
+            let (Element::Join(Pattern::Service(_, group, _)) | Element::Optional(Pattern::Service(_, group, _), _)) =
+                service
+            else {
+                unreachable!("only services were taken");
+            };
+            let Request { languages, wanted } = Request::of(*group, names)?;
+            let rest = Pattern::Sequence(take(elements));
+            let bound = in_scope(&rest, self.meter)?;
+            let Pattern::Sequence(rest) = rest else { unreachable!("it was made above") };
+            *elements = rest;
+
+            for text in wanted.iter().filter(|text| !bound.contains(&text.target)) {
+                let position = elements.iter().position(|element| reads(element, &text.target));
+                let position = position.unwrap_or(elements.len());
+                elements.splice(position..position, self.look_up(text, &languages)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// The steps that bind one variable.
+    fn look_up(
+        &mut self,
+        Wanted { subject, predicate, target }: &Wanted,
+        languages: &[String],
+    ) -> Result<Vec<Element>> {
+        let ranked = |(rank, language): (usize, &String)| {
+            format!("({} {})", Literal::from(language.as_str()), Literal::from(format!("{rank:03}{language} ")))
+        };
+        let ranks = String::from_iter(languages.iter().enumerate().map(ranked));
+        let fallback = match predicate.as_str() == rdfs::LABEL.as_str() {
+            true => format!(
+                ", IF(STRSTARTS(STR(?subject), '{ENTITIES}'), STRAFTER(STR(?subject), '{ENTITIES}'), STR(?subject))"
+            ),
+            false => String::new(),
+        };
+        // An unbound subject would match every resource, and a literal matches none. The least text is that of the best language.
+        let text = format!(
+            "ASK {{
+                BIND(COALESCE(?subject, false) AS ?key)
+                OPTIONAL {{
+                    SELECT ?key (MIN(?ranked) AS ?best) {{
+                        SELECT ?key (CONCAT(?rank, GROUP_CONCAT(?text; SEPARATOR=', ')) AS ?ranked) {{
+                            ?key <{}> ?text BIND(LANG(?text) AS ?language)
+                            VALUES (?language ?rank) {{ {ranks} }}
+                        }} GROUP BY ?key ?rank
+                    }} GROUP BY ?key
+                }}
+                BIND(COALESCE(STRLANG(STRAFTER(?best, ' '), STRBEFORE(SUBSTR(?best, 4), ' ')){fallback}) AS ?target)
+            }}",
+            predicate.as_str()
+        );
+        let options = beam_sparql::Options { budget: self.meter, ..Default::default() };
+        let mut pattern =
+            beam_sparql::parse_query(&text, &options).map_err(|error| refusal(error, self.meter))?.pattern;
+
+        self.made += 1;
+        let hidden = |name: &str| Variable::new_unchecked(format!("_:label {} {name}", self.made));
+        pattern.variables_mut(&mut |variable| {
+            *variable = if variable.as_str() == "target" { target.clone() } else { hidden(variable.as_str()) }
+        });
+        let Pattern::Sequence(steps) = pattern else { unreachable!("the text is a group") };
+        Ok([Element::Bind(hidden("subject"), subject.clone())].into_iter().chain(steps).collect())
+    }
+}
+
+/// What a service is asked for.
+struct Request {
+    /// In lower case, the best first.
+    languages: Vec<String>,
+    wanted: Vec<Wanted>,
+}
+
+/// A variable for the texts that a term has for a predicate.
+struct Wanted {
+    subject: Expression,
+    predicate: Name,
+    target: Variable,
+}
+
+impl Request {
+    fn of(group: Pattern, names: &Unbound) -> Result<Request> {
+        let invalid = |rule: &str| {
+            let example = "bd:serviceParam wikibase:language \"en\" . ?item rdfs:label ?name";
+            QueryError::Invalid(format!("{rule}, as in SERVICE wikibase:label {{ {example} }}"))
+        };
+        let Pattern::Triples(triples) = group else { return Err(invalid("the label service takes only triples")) };
+
+        let mut languages = Vec::new();
+        let mut wanted = Vec::new();
+        for TriplePattern { subject, predicate, object } in triples {
+            let subject = match subject {
+                TermPattern::Variable(variable) => Some(Expression::Variable(variable)),
+                TermPattern::Iri(iri) => Some(Expression::Iri(iri)),
+                _ => None,
+            };
+            match (subject, &predicate, object) {
+                (_, Name::Iri(iri), _) if is_hint(iri.as_str()) => {}
+                (_, Name::Iri(iri), TermPattern::Literal(list)) if iri.as_str() == LANGUAGE => {
+                    languages.extend(list.value().split(',').map(|language| language.trim().to_lowercase()));
+                }
+                (_, Name::Iri(iri), _) if iri.as_str() == LANGUAGE => {
+                    return Err(invalid("the languages of the label service are a string"));
+                }
+                (Some(subject), Name::Iri(_), TermPattern::Variable(target)) => {
+                    wanted.push(Wanted { subject, predicate, target });
+                }
+                _ => return Err(invalid("a triple of the label service has a property, and a variable for its text")),
+            }
+        }
+
+        if languages.is_empty() || languages.len() > LANGUAGES_MAX {
+            return Err(invalid(&format!("the label service needs 1 to {LANGUAGES_MAX} languages")));
+        }
+        languages.retain(|language| !language.is_empty() && language != AUTO_LANGUAGE);
+        if languages.is_empty() {
+            languages.push("en".into());
+        }
+        if wanted.is_empty() {
+            wanted.extend(names.iter().filter_map(Wanted::by_name));
+        }
+        Ok(Request { languages, wanted })
+    }
+}
+
+impl Wanted {
+    fn by_name(target: &Variable) -> Option<Wanted> {
+        let stem = |(ending, predicate): &(&str, _)| Some((target.as_str().strip_suffix(ending)?, *predicate));
+        let (subject, predicate) = ENDINGS.iter().find_map(stem).filter(|(subject, _)| !subject.is_empty())?;
+        let subject = Expression::Variable(Variable::new_unchecked(subject));
+        Some(Wanted { subject, predicate: Name::Iri(predicate.into_owned()), target: target.clone() })
+    }
+}
+
+/// Whether an element is a BIND that reads a variable.
+fn reads(element: &Element, variable: &Variable) -> bool {
+    let mut is_read = false;
+    if let Element::Bind(_, expression) = element {
+        expression.variables(&mut |own| is_read |= own == variable);
+    }
+    is_read
+}
+
+/// Adds each variable to the first set, and to the second one if a triple pattern, a table or AS binds it.
+fn sort_variables(
+    node: Child<&Pattern, &Expression, &Variable>,
+    sets: &mut [&mut BTreeSet<Variable>; 2],
+    visited: &mut usize,
+) {
+    *visited += 1;
+    match node {
+        Child::Variable(variable) => sets[0].extend([variable.clone()]),
+        Child::Expression(expression) => expression.children(&mut |child| sort_variables(child, sets, visited)),
+        Child::Pattern(
+            pattern @ (Pattern::Triples(_) | Pattern::Path(_) | Pattern::Values(_) | Pattern::Service(..)),
+        ) => {
+            pattern.variables(&mut |variable| {
+                *visited += 1;
+                sets[1].insert(variable.clone());
+            });
+        }
+        Child::Pattern(pattern) => {
+            for element in if let Pattern::Sequence(elements) = pattern { &elements[..] } else { &[] } {
+                if let Element::Bind(variable, _) = element {
+                    sets[1].insert(variable.clone());
+                }
+            }
+            pattern.children(&mut |child| sort_variables(child, sets, visited));
+        }
+    }
+}
