@@ -140,6 +140,8 @@ enum Bench {
     Query(query::Args),
     /// Run a hundred kinds of queries and updates on generated facts over HTTP, compared with Virtuoso
     Broad(query::broad::Args),
+    /// Run equivalent wordings of queries beside the best one, and updates beside their SELECT
+    Wordings(query::broad::wordings::Args),
     /// Load and query with 1, 2, 4 and 8 partitions: CPU time of the busiest process and of all, bytes and requests
     Scale(query::scale::Args),
 }
@@ -201,6 +203,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Segments(args) => segments::run(args)?,
         Bench::Query(args) => query::run(args)?,
         Bench::Broad(args) => query::broad::run(args)?,
+        Bench::Wordings(args) => query::broad::wordings::run(args)?,
         Bench::Scale(args) => query::scale::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };

@@ -20,6 +20,7 @@ mod quads;
 mod report;
 mod small;
 pub mod template;
+pub mod wordings;
 
 use super::Memory;
 use super::live::{self, SmallWrites};

@@ -38,7 +38,16 @@ pub struct Draw {
 impl Template {
     /// Returns all templates in the order in which they run.
     pub fn all() -> impl Iterator<Item = Template> {
-        GROUPS.into_iter().flat_map(|(group, file)| file.split("\n## ").skip(1).map(|part| Template::read(group, part)))
+        GROUPS.into_iter().flat_map(|(group, file)| Template::of_file(group, file))
+    }
+
+    /// Returns the templates that have [several wordings](Draw::wordings), or a SELECT to compare an update with.
+    pub fn with_wordings() -> impl Iterator<Item = Template> {
+        Template::of_file("wordings", include_str!("../../../query/wordings.txt"))
+    }
+
+    fn of_file(group: &'static str, file: &'static str) -> impl Iterator<Item = Template> {
+        file.split("\n## ").skip(1).map(move |section| Template::read(group, section))
     }
 
     fn read(group: &'static str, section: &'static str) -> Template {
@@ -56,12 +65,23 @@ impl Template {
     pub fn draw(&self, population: Population, turn: usize) -> Result<Draw> {
         let mut constants = Constants::new(population, &self.name, turn);
         let mut fill = |text| {
-            let mut request = format!("PREFIX : <{BASE}terms#>\nPREFIX xsd: <{XSD}>\n");
+            let mut request = prefixes();
             request.extend(constants.fill(text)?.split_inclusive('\n').filter(|line| !line.starts_with('#')));
             anyhow::Ok(request)
         };
         Ok(Draw { text: fill(self.text)?, check: self.check.map(fill).transpose()? })
     }
+}
+
+impl Draw {
+    /// The queries between lines of `<=>`.
+    pub fn wordings(&self) -> impl Iterator<Item = String> {
+        self.text[prefixes().len()..].split("<=>\n").map(|wording| prefixes() + wording)
+    }
+}
+
+fn prefixes() -> String {
+    format!("PREFIX : <{BASE}terms#>\nPREFIX xsd: <{XSD}>\n")
 }
 
 #[cfg(test)]
@@ -75,12 +95,14 @@ mod tests {
     #[test]
     fn every_template_parses_and_has_its_own_name() {
         let mut names = HashSet::new();
-        for template in Template::all() {
-            let Draw { text, check } = template.draw(POPULATION, 0).unwrap();
+        for template in Template::all().chain(Template::with_wordings()) {
+            let draw = template.draw(POPULATION, 0).unwrap();
             if template.is_update() {
-                SparqlParser::new().parse_update(&text).expect(&template.name);
+                SparqlParser::new().parse_update(&draw.text).expect(&template.name);
             }
-            SparqlParser::new().parse_query(&check.unwrap_or(text)).expect(&template.name);
+            for query in draw.check.clone().map_or_else(|| draw.wordings().collect(), |check| vec![check]) {
+                SparqlParser::new().parse_query(&query).expect(&template.name);
+            }
             assert!(names.insert(template.name));
         }
     }

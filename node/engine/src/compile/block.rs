@@ -247,6 +247,7 @@ impl Compiler<'_> {
 
     pub(super) fn join(&mut self, mut block: Block) -> Join {
         self.order_observers(&mut block.steps);
+        self.fix_predicates(&mut block.steps);
         let steps = self.in_parts(block.steps);
         self.join_of(steps)
     }

@@ -22,6 +22,7 @@ mod parts;
 mod paths;
 mod patterns;
 mod preceding;
+mod predicates;
 pub mod prepared;
 mod providers;
 mod relations;

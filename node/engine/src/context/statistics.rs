@@ -59,6 +59,11 @@ impl Estimated {
         Estimated { slots, graph, objects: None, in_vocabulary: Estimate::default() }
     }
 
+    /// The same pattern with more constants.
+    pub fn with_slots(&self, slots: [Slot; 3]) -> Estimated {
+        Estimated { slots, graph: self.graph, objects: self.objects.clone(), in_vocabulary: Estimate::default() }
+    }
+
     /// Whether it has only variables, and reads one named graph.
     pub fn is_whole_graph(&self) -> bool {
         self.graph.is_some() && self.slots.iter().all(|slot| slot.var().is_some())

@@ -79,3 +79,5 @@ pub const WALKS_GROWTH: usize = 16;
 /// The object space has no order by predicate. A view skips so many of its rows in the time that one fact takes to reach
 /// an api node. That is estimated from profiles, and was not varied.
 pub const SKIPPED_PER_FACT: f64 = 64.0;
+/// The work of one of many ascending keys, which share the pages that a view reads. That is estimated from profiles, too.
+pub const SWEPT_KEY: f64 = 2.0;

@@ -36,6 +36,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// An item of [`Data::facts`](crate::Data::facts) may be empty after much reading, so it counts as at least so many facts.
 const ITEM_FACTS_MIN: usize = 256;
+/// A batch may have the end of one scan and the beginning of the next, from several segments.
+const RUNS_MAX: usize = 8;
 
 impl Triple {
     pub fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
@@ -98,6 +100,7 @@ impl Triple {
             let mut situation = Situation {
                 sent_work,
                 is_prefetched: prefetched.is_some(),
+                is_swept: cx.setup.site.is_local() && self.has_ascending_keys(&batch),
                 is_gathered: is_gathered(cx, batch.len),
                 adjacency: index_key.map(|key| cx.state.kept.count_keys(key, batch.len)),
                 table,
@@ -150,6 +153,15 @@ impl Triple {
             cx.note_access(access);
             Ok(rows)
         })
+    }
+
+    /// Whether a batch gives only one end of a variable predicate, in a few ascending runs.
+    fn has_ascending_keys(&self, batch: &Batch) -> bool {
+        let keys = match self.slots.map(|slot| slot.var().map(|var| batch.get(var))) {
+            [Some(Some(keys)), Some(None), Some(None)] | [Some(None), Some(None), Some(Some(keys))] => keys,
+            _ => return false,
+        };
+        keys.len() > 1 && keys.windows(2).filter(|pair| pair[0] > pair[1]).count() < RUNS_MAX
     }
 
     /// Keys whose lists are out of date are read in another way.

@@ -12,7 +12,7 @@ use crate::context::{Context, Cx};
 use crate::data::site::Site;
 use crate::limits::tuning::{
     BATCH_ROWS_PER_ADJACENCY_KEY, BATCH_ROWS_PER_LOOKUP_KEY, KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT,
-    LARGE_BATCH_DIVISOR, SCANNED_FRACTION,
+    LARGE_BATCH_DIVISOR, SCANNED_FRACTION, SWEPT_KEY,
 };
 use crate::rows::batch::WEIGHT;
 use crate::rows::bits::Bits;
@@ -120,6 +120,8 @@ pub struct Situation {
     pub has_keys: bool,
     /// The batch is the single empty row with which a query begins, so no other batch follows.
     pub is_start: bool,
+    /// The keys of a variable predicate ascend, so a view reads each page for many of them.
+    pub is_swept: bool,
     /// The query may end after its first rows.
     pub may_end_early: bool,
     /// Only the number of its facts is needed, perhaps for each predicate.
@@ -191,7 +193,7 @@ impl Situation {
     /// None if a table is out of the question.
     pub fn table_costs(&self) -> Option<TableCosts> {
         let [subject, predicate, object] = self.slots;
-        let key_costs = self.rows as f64 * key_work(self.site);
+        let key_costs = self.rows as f64 * if self.is_swept { SWEPT_KEY } else { key_work(self.site) };
         if self.is_star {
             // Without keys, `?s ?p <o>` would read the object space, which is partitioned differently.
             let is_possible = self.has_keys && self.rows > self.lookup_keys() && predicate == Given::Constant;
@@ -272,6 +274,7 @@ mod tests {
             // 200 keys cost as much as 6,000 facts in a view.
             (Situation { table: Spent(93_999.0), ..view }, IndexScan),
             (Situation { table: Spent(94_000.0), ..view }, HashTable),
+            (Situation { table: Spent(94_000.0), is_swept: true, ..view }, IndexScan),
             (Situation { has_keys: false, ..view }, HashTable),
             (Situation { has_keys: false, may_end_early: true, ..view }, IndexScan),
             (Situation { has_keys: false, may_end_early: true, table: Spent(5e4), ..view }, HashTable),

@@ -68,6 +68,9 @@ const GROUPS: &[&str] = &[
     "#T #T FILTER(#V = #K || #V = #N || #V IN (#N, #N))",
     "#T BIND(#V AS ?r%) FILTER(?r% > 1 || ?r% = #N)",
     "#T BIND(#V AS ?r%) ?r% #P #O .",
+    "#V ?p #O . #G FILTER(?p IN (#P, #P))",
+    "VALUES ?p { #P } #G ?a ?p ?b . #V ?p #O .",
+    "?a #P ?b . #V ?p ?d .",
 ];
 
 /// Patterns that bind a variable in some rows only, or not by a fact.
@@ -426,6 +429,8 @@ pub const WORDINGS: &[&str] = &[
     "SELECT ?m { ?a $m ?m BIND(?a AS ?b) ?b $v 7 } <=> SELECT ?m { ?a $m ?m ; $v 7 }
     <=> SELECT ?m { { SELECT (?a AS ?b) ?m { ?a $m ?m } } ?b $v 7 }",
     "SELECT ?b { $x ?p ?b FILTER(?p = $m) } <=> SELECT ?b { ?a ?p ?b FILTER(?p IN ($m) && ?a = $x) } <=> SELECT ?b { $x $m ?b }",
+    "SELECT ?a { ?a :rare ?r ; ?p ?b . ?b ?p $x FILTER(?p IN ($m, $n)) }
+    <=> SELECT ?a { ?a :rare ?r { ?a $m ?b . ?b $m $x } UNION { ?a $n ?b . ?b $n $x } }",
     "SELECT ?a ?b { ?a :rare ?r LATERAL { SELECT ?a ?b { ?a :many ?b } ORDER BY ?b LIMIT 1 } }
     <=> SELECT ?a (MIN(?m) AS ?b) { ?a :rare ?r ; :many ?m { SELECT DISTINCT ?m { ?c :many ?m } } } GROUP BY ?a",
 ];

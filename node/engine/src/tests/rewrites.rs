@@ -22,6 +22,7 @@ fn the_script_shows_each_rewrite() {
         Optimization::TextFilters,
         Optimization::SpatialIndex,
         Optimization::ByPredicate,
+        Optimization::FixedPredicates,
     ];
     let optional = Optimization::ALL
         .iter()

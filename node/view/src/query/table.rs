@@ -1,4 +1,6 @@
 //! Reads the facts of some keys from one table of one layer, as columns of its local ids.
+//!
+//! If the keys are so dense that most pages have several, it *sweeps*: it reads each of those pages once, and picks the rows of all keys.
 
 use super::objects::{WantedObjects, local_ids};
 use super::route::Route;
@@ -25,6 +27,7 @@ pub struct TableReader<'a> {
     /// The keys that are still to be read, as local ids.
     keys: std::vec::IntoIter<[Id; 4]>,
     is_within_key: bool,
+    sweeps: bool,
     rows: RowFilter<'a>,
 }
 
@@ -94,11 +97,15 @@ impl<'a> TableReader<'a> {
         };
         let blocks = segment.blocks(table, &[]);
         let blocks = if rows.deletions.is_none() { blocks.only(visible) } else { blocks };
-        Ok(Some(TableReader { position, blocks, keys: keys.into_iter(), is_within_key: false, rows }))
+        let sweeps = are_dense(&rows, table, &keys);
+        Ok(Some(TableReader { position, blocks, keys: keys.into_iter(), is_within_key: false, sweeps, rows }))
     }
 
     /// Adds facts until it has read so many rows. Returns their number, which is lower only at the end.
     pub fn read(&mut self, facts: &mut Facts, rows_max: usize) -> Result<usize> {
+        if self.sweeps {
+            return self.sweep(facts, rows_max);
+        }
         let mut rows = 0;
         while rows < rows_max {
             if !self.is_within_key {
@@ -116,6 +123,33 @@ impl<'a> TableReader<'a> {
                 let next = objects.next_row(block.row(block.len() - 1));
                 self.blocks.skip_to(next);
             }
+        }
+        Ok(rows)
+    }
+
+    /// As [`TableReader::read`], for keys of one id.
+    fn sweep(&mut self, facts: &mut Facts, rows_max: usize) -> Result<usize> {
+        let mut rows = 0;
+        while rows < rows_max
+            && let Some(next) = self.keys.as_slice().first()
+        {
+            self.blocks.skip_to([next[0], 0, 0, 0]);
+            let Some(block) = self.blocks.read()? else { break };
+            rows += block.len();
+
+            let keys = self.keys.as_slice();
+            let firsts = &block.ids[0];
+            let mut is_wanted = vec![false; firsts.len()];
+            let [mut row, mut key] = [0, 0];
+            while row < firsts.len() && key < keys.len() {
+                let order = (firsts[row] as Id).cmp(&keys[key][0]);
+                is_wanted[row] = order.is_eq();
+                row += usize::from(order.is_le());
+                key += usize::from(order.is_gt());
+            }
+            self.rows.add_rows(block, &is_wanted, facts)?;
+            // The last key of a page may have further rows in the next one.
+            self.keys.by_ref().take(key).for_each(drop);
         }
         Ok(rows)
     }
@@ -224,13 +258,29 @@ impl RowFilter<'_> {
             }
             _ => self.select(block, |row| self.is_of_key(block, row)),
         };
+        self.add_selected(block, &rows, facts);
+        Ok(())
+    }
+
+    /// Adds the facts among some rows of a block.
+    fn add_rows(&mut self, block: &Block, is_wanted: &[bool], facts: &mut Facts) -> Result<()> {
+        let graphs = &block.ids[self.route.order.graph_column()];
+        let has_one_graph = graphs[1..] == graphs[..graphs.len() - 1];
+        let rows = match self.read_deleted(block)? && has_one_graph && self.has_graph(graphs[0] as Id) {
+            true => self.select(block, |row| is_wanted[row]),
+            false => self.select(block, |row| is_wanted[row] && self.is_of_key(block, row)),
+        };
+        self.add_selected(block, &rows, facts);
+        Ok(())
+    }
+
+    fn add_selected(&mut self, block: &Block, rows: &[usize], facts: &mut Facts) {
         for (place, ids) in self.places.iter().zip(&block.ids) {
             facts[*place].extend(rows.iter().map(|i| ids[*i] as Id));
         }
         if let Some(last) = rows.last().filter(|_| self.route.is_merged) {
             self.last = Some(triple_of(block.row(*last)));
         }
-        Ok(())
     }
 
     /// The matching rows of a block that are in the id range; for merged graphs, one of each triple. Without branches, because graphs
@@ -293,6 +343,17 @@ impl RowFilter<'_> {
         let Some(range) = self.data.range else { return Ok(true) };
         Ok(range.contains(self.segment.term_id(ids[self.centre_column])?.point()))
     }
+}
+
+/// Whether a sweep reads the rows of some keys faster than a seek for each.
+fn are_dense(RowFilter { data, route, segment, .. }: &RowFilter<'_>, table: Table, keys: &[[Id; 4]]) -> bool {
+    let has_only_first_id = route.length == 1 && route.compared.is_none() && route.objects.is_none();
+    let sizes = data.snapshot.sizes();
+    if !has_only_first_id || data.range.is_some() || !matches!(route.order, Order::Spog | Order::Opsg) {
+        return false;
+    }
+    let [first, last] = [keys[0], keys[keys.len() - 1]].map(|key| segment.position_before(table, [key[0], 0, 0, 0]));
+    sizes.is_exceeded(Size::CachedKeys, keys.len()) && (last - first) as usize <= keys.len() * sizes.get(Size::SeekRows)
 }
 
 /// The keys of a route whose terms the layer at a position has, ascending.

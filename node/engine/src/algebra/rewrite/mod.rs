@@ -74,6 +74,8 @@ listed! {
         SemiJoin,
         /// `FILTER(?x = :a)`, also with strings, IN and `||`, adds a table of those terms, so that the join can look them up.
         Constants,
+        /// A variable predicate that a filter or a table confines to a few IRIs is replaced by these, so that their lists serve it.
+        FixedPredicates,
         /// `FILTER(?s = :a || ?o = :a)` adds a table with a row for each side, so that the join can look up both.
         Alternatives,
         /// A filter or a pattern with a variable that BIND has only renamed counts for the original, too.

@@ -104,7 +104,9 @@ impl<'a> Star<'a> {
             return Ok(None);
         }
         let Some(begun) = Builder::begin(cx, place)? else { return Ok(None) };
-        if cx.keeps_to_keys(begun.rows() * LOCAL_KEY) {
+        // A range depends on its whole predicate in any case, and only a fragment can skip the other objects.
+        let is_range = begun.star.first.objects.is_some() && !begun.star.first.vars().meets(place.bound);
+        if !is_range && cx.keeps_to_keys(begun.rows() * LOCAL_KEY) {
             return Ok(None);
         }
         let Some(mut builder) = begun.around_better_centre()? else { return Ok(None) };
