@@ -33,16 +33,12 @@ impl Compiler<'_> {
             is_estimated |= self.add_demand(block, var, ranges.into_iter().collect())?;
         }
         if let E::Compare(Operator::Less | Operator::Greater, operands) = condition
+            && let [Some(("STR", [a @ E::Variable(_)])), Some(("STR", [b @ E::Variable(_)]))] =
+                operands.each_ref().map(E::as_call)
             && !is_estimated
+            && self.optimizes(Optimization::StrictOrder)
         {
-            if self.optimizes(Optimization::StrictOrder) {
-                self.add_difference(block, operands.each_ref())?;
-            }
-            if self.optimizes(Optimization::StrictOrderOfStrings)
-                && let [Some(("STR", [a])), Some(("STR", [b]))] = operands.each_ref().map(E::as_call)
-            {
-                self.add_difference(block, [a, b])?;
-            }
+            self.filter(block, &E::call("sameTerm", vec![a.clone(), b.clone()]).negated())?;
         }
         if self.optimizes(Optimization::EqualVariables) {
             self.add_copies(block, condition);
@@ -191,11 +187,6 @@ impl Compiler<'_> {
             }
         }
         Ok(copy)
-    }
-
-    fn add_difference(&mut self, block: &mut Block, operands: [&E; 2]) -> Result<()> {
-        let [E::Variable(_), E::Variable(_)] = operands else { return Ok(()) };
-        self.filter(block, &E::call("sameTerm", operands.map(E::clone).into()).negated())
     }
 
     fn add_copies(&mut self, block: &mut Block, condition: &E) {

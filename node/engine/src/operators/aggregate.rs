@@ -14,7 +14,7 @@ use crate::context::slices::Slices;
 use crate::context::spill::{Overflow, Spilled};
 use crate::limits::memory::Held;
 use crate::limits::meter::Meter;
-use crate::plan::expression::Code;
+use crate::plan::expression::{Code, Expression};
 use crate::plan::{Aggregation, Function};
 use crate::rows::batch::{Batch, KEY, UNDECIDED, Var, WEIGHT};
 use crate::rows::bits::Bits;
@@ -25,7 +25,7 @@ use crate::rows::values::Scalar;
 use beam_functions::{Accumulator, Aggregate, Cell, Operator};
 use beam_segments::numbering::ABSENT;
 use beam_wire::TermId;
-use foldhash::HashSet;
+use foldhash::{HashMap, HashSet};
 use futures::TryStreamExt;
 use oxrdf::{Literal, Term};
 use std::cmp::Ordering;
@@ -201,7 +201,13 @@ impl<'a> State<'a> {
             }
             Function::Other(Aggregate::Sum | Aggregate::Avg) => self.sum(cx, batch, groups).await?,
             function => match function.extreme().filter(|_| cx.optimizes(Optimization::Kernels)) {
-                Some(better) => return self.extreme(cx, batch, groups, better).await,
+                Some(better) => {
+                    let Some(rows) = aggregation.contenders(cx, batch, groups, better).await? else {
+                        return self.extreme(cx, batch, groups, better).await;
+                    };
+                    let groups = Vec::from_iter(rows.iter().map(|row| groups[*row as usize]));
+                    return self.extreme(cx, &batch.gather(&rows), &groups, better).await;
+                }
                 None => batch.rows_where(|_| true),
             },
         };
@@ -497,6 +503,42 @@ impl Aggregation {
             Some(ids) => cx.values(ids).await,
             None => self.argument.as_ref().expect("only COUNT has none").values(cx, batch).await,
         }
+    }
+
+    /// For MIN and MAX of a formula, the rows that no other one of their group is known to beat. Only their results then get ids.
+    async fn contenders(
+        &self,
+        cx: Cx<'_>,
+        batch: &Batch,
+        groups: &[u32],
+        better: Ordering,
+    ) -> Result<Option<Vec<u32>>> {
+        let is_computed =
+            |argument: &&Expression| argument.formula.is_some() && !matches!(argument.code, Code::Variable(_));
+        let Some(argument) = self.argument.as_ref().filter(is_computed).filter(|_| self.partial_of(batch).is_none())
+        else {
+            return Ok(None);
+        };
+        let values = argument.known_values(cx, batch).await?;
+
+        let mut rows = Vec::new();
+        let mut leaders: HashMap<u32, u32> = HashMap::default();
+        let mut row = 0;
+        for run in groups.chunk_by(|a, b| a == b) {
+            let leader = leaders.entry(run[0]).or_insert(row);
+            for own in row..row + run.len() as u32 {
+                match values[own as usize].order(values[*leader as usize]) {
+                    Some(order) if order == better => *leader = own,
+                    Some(_) => {}
+                    None if own == *leader => {}
+                    None => rows.push(std::mem::replace(leader, own)),
+                }
+            }
+            row += run.len() as u32;
+        }
+        rows.extend(leaders.into_values());
+        rows.sort_unstable();
+        Ok(Some(rows))
     }
 
     fn partial_of<'b>(&self, batch: &'b Batch) -> Option<&'b [Id]> {

@@ -19,6 +19,8 @@ type Result<T> = std::result::Result<T, StorageError>;
 
 /// Finding a key counts as reading so many rows.
 const KEY_ROWS: usize = 8;
+/// That bounds the memory of a sweep.
+const BITS_PER_KEY_MAX: usize = 1024;
 
 pub struct TableReader<'a> {
     /// The position of its layer.
@@ -27,8 +29,33 @@ pub struct TableReader<'a> {
     /// The keys that are still to be read, as local ids.
     keys: std::vec::IntoIter<[Id; 4]>,
     is_within_key: bool,
-    sweeps: bool,
+    /// None unless it sweeps.
+    swept: Option<Bitmap>,
     rows: RowFilter<'a>,
+}
+
+/// The first ids of some keys.
+struct Bitmap {
+    first: u64,
+    words: Vec<u64>,
+}
+
+impl Bitmap {
+    /// The keys ascend, and there is one at least.
+    fn of(keys: &[[Id; 4]]) -> Bitmap {
+        let first = keys[0][0];
+        let mut words = vec![0; (keys[keys.len() - 1][0] - first) as usize / 64 + 1];
+        for bit in keys.iter().map(|key| (key[0] - first) as usize) {
+            words[bit / 64] |= 1 << (bit % 64);
+        }
+        Bitmap { first: first.into(), words }
+    }
+
+    #[inline]
+    fn contains(&self, id: u64) -> bool {
+        let bit = id.wrapping_sub(self.first);
+        self.words.get((bit / 64) as usize).is_some_and(|word| word >> (bit % 64) & 1 == 1)
+    }
 }
 
 /// Decides which rows of a block are wanted. All its ids are local ones.
@@ -97,13 +124,13 @@ impl<'a> TableReader<'a> {
         };
         let blocks = segment.blocks(table, &[]);
         let blocks = if rows.deletions.is_none() { blocks.only(visible) } else { blocks };
-        let sweeps = are_dense(&rows, table, &keys);
-        Ok(Some(TableReader { position, blocks, keys: keys.into_iter(), is_within_key: false, sweeps, rows }))
+        let swept = are_dense(&rows, table, &keys).then(|| Bitmap::of(&keys));
+        Ok(Some(TableReader { position, blocks, keys: keys.into_iter(), is_within_key: false, swept, rows }))
     }
 
     /// Adds facts until it has read so many rows. Returns their number, which is lower only at the end.
     pub fn read(&mut self, facts: &mut Facts, rows_max: usize) -> Result<usize> {
-        if self.sweeps {
+        if self.swept.is_some() {
             return self.sweep(facts, rows_max);
         }
         let mut rows = 0;
@@ -131,25 +158,19 @@ impl<'a> TableReader<'a> {
     fn sweep(&mut self, facts: &mut Facts, rows_max: usize) -> Result<usize> {
         let mut rows = 0;
         while rows < rows_max
+            && let Some(swept) = &self.swept
             && let Some(next) = self.keys.as_slice().first()
         {
             self.blocks.skip_to([next[0], 0, 0, 0]);
             let Some(block) = self.blocks.read()? else { break };
             rows += block.len();
 
-            let keys = self.keys.as_slice();
-            let firsts = &block.ids[0];
-            let mut is_wanted = vec![false; firsts.len()];
-            let [mut row, mut key] = [0, 0];
-            while row < firsts.len() && key < keys.len() {
-                let order = (firsts[row] as Id).cmp(&keys[key][0]);
-                is_wanted[row] = order.is_eq();
-                row += usize::from(order.is_le());
-                key += usize::from(order.is_gt());
-            }
-            self.rows.add_rows(block, &is_wanted, facts)?;
+            self.rows.add_rows(block, swept, facts)?;
+
             // The last key of a page may have further rows in the next one.
-            self.keys.by_ref().take(key).for_each(drop);
+            let last = block.ids[0][block.len() - 1] as Id;
+            let passed = self.keys.as_slice().iter().take_while(|key| key[0] < last).count();
+            self.keys.by_ref().take(passed).for_each(drop);
         }
         Ok(rows)
     }
@@ -262,13 +283,22 @@ impl RowFilter<'_> {
         Ok(())
     }
 
-    /// Adds the facts among some rows of a block.
-    fn add_rows(&mut self, block: &Block, is_wanted: &[bool], facts: &mut Facts) -> Result<()> {
+    /// Adds the facts of a block whose first ids are among some keys.
+    fn add_rows(&mut self, block: &Block, keys: &Bitmap, facts: &mut Facts) -> Result<()> {
         let graphs = &block.ids[self.route.order.graph_column()];
         let has_one_graph = graphs[1..] == graphs[..graphs.len() - 1];
-        let rows = match self.read_deleted(block)? && has_one_graph && self.has_graph(graphs[0] as Id) {
-            true => self.select(block, |row| is_wanted[row]),
-            false => self.select(block, |row| is_wanted[row] && self.is_of_key(block, row)),
+        let are_facts = self.read_deleted(block)? && has_one_graph && self.has_graph(graphs[0] as Id);
+        let firsts = &block.ids[0];
+        let rows = if are_facts && self.centres.end == u64::MAX && !self.route.is_merged {
+            let (mut rows, mut selected) = (vec![0; firsts.len()], 0);
+            for (row, id) in firsts.iter().enumerate() {
+                rows[selected] = row;
+                selected += usize::from(keys.contains(*id));
+            }
+            rows.truncate(selected);
+            rows
+        } else {
+            self.select(block, |row| keys.contains(firsts[row]) && (are_facts || self.is_of_key(block, row)))
         };
         self.add_selected(block, &rows, facts);
         Ok(())
@@ -353,7 +383,10 @@ fn are_dense(RowFilter { data, route, segment, .. }: &RowFilter<'_>, table: Tabl
         return false;
     }
     let [first, last] = [keys[0], keys[keys.len() - 1]].map(|key| segment.position_before(table, [key[0], 0, 0, 0]));
-    sizes.is_exceeded(Size::CachedKeys, keys.len()) && (last - first) as usize <= keys.len() * sizes.get(Size::SeekRows)
+    let ids = (keys[keys.len() - 1][0] - keys[0][0]) as usize;
+    sizes.is_exceeded(Size::CachedKeys, keys.len())
+        && ids <= keys.len() * BITS_PER_KEY_MAX
+        && (last - first) as usize <= keys.len() * sizes.get(Size::SeekRows)
 }
 
 /// The keys of a route whose terms the layer at a position has, ascending.

@@ -94,11 +94,9 @@ listed! {
         EquiJoin,
         /// `FILTER EXISTS` adds the matches of its patterns, so that the join can begin with them if they are few.
         LeadingExists,
-        /// `FILTER(?a < ?b)` adds `!sameTerm(?a, ?b)`. No term is less than itself, ids show that without their terms, and a self-join
-        /// has many such rows.
+        /// `FILTER(STR(?a) < STR(?b))` adds `!sameTerm(?a, ?b)`. No text is less than itself, ids show that without their terms, and a
+        /// self-join has many such rows.
         StrictOrder,
-        /// `FILTER(STR(?a) < STR(?b))` adds `!sameTerm(?a, ?b)`, for the reason of [`Optimization::StrictOrder`].
-        StrictOrderOfStrings,
         /// Equality with an IRI or between variables, `!sameTerm`, isIRI, isBLANK and isLITERAL work on ids, so fewer terms are fetched.
         CompareIds,
         /// DISTINCT runs before ORDER BY if only selected variables are sorted, so that fewer rows are sorted.

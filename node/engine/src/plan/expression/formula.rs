@@ -113,6 +113,11 @@ impl Condition {
                 rows.column(*a).iter().zip(&*rows.column(*b)).map(|(a, b)| if_bound(*a.max(b), a == b)).collect()
             }
             Condition::Compare(operator, [a, Formula::Constant(b)]) => {
+                if let Formula::Value(var) = a
+                    && let Some(any) = on_one_side(cx, &rows.column(*var), *b)?
+                {
+                    return Ok(vec![any.compare(*operator, *b); rows.len]);
+                }
                 a.evaluate(cx, rows)?.iter().map(|a| a.compare(*operator, *b)).collect()
             }
             Condition::Compare(operator, [a, b]) => a
@@ -137,6 +142,19 @@ impl Condition {
             Condition::Truth(formula) => formula.truths(cx, rows)?,
         })
     }
+}
+
+/// One of some values, if their ids show that all lie on the same side of a bound. That is usual in the scan of a range.
+fn on_one_side(cx: Cx<'_>, ids: &[Id], bound: Scalar) -> Result<Option<Scalar>> {
+    let ascend = ids.len() > 2 && ids.is_sorted() && ids.last() != Some(&UNBOUND);
+    if !ascend || !cx.setup.site.is_local() {
+        return Ok(None);
+    }
+    let [first, last] = [cx.ids.term_id(ids[0])?, cx.ids.term_id(ids[ids.len() - 1])?];
+    let [low, high] = [first, last].map(Scalar::of_id);
+    let have_one_type = first.0[0] == last.0[0];
+    let are_on_one_side = have_one_type && low.side_of(bound).is_some_and(|side| high.side_of(bound) == Some(side));
+    Ok((are_on_one_side && !cx.ids.are_in(ids, IdRange { first, last })?.contains(&false)).then_some(low))
 }
 
 fn not(truth: Truth) -> Truth {

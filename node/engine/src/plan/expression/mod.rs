@@ -168,7 +168,7 @@ impl Expression {
         if let Code::Variable(var) = self.code {
             return Ok(batch.column(var).into_owned());
         }
-        let values = self.by_kernels(cx, batch, Scalar::Unknown, Formula::evaluate).await?;
+        let values = self.known_values(cx, batch).await?;
         let mut ids = cx.number(values.iter().map(|value| value.id()))?;
         let unknown = batch.rows_where(|row| ids[row] == UNBOUND && !matches!(values[row], Scalar::Error));
         for (row, id) in unknown.iter().zip(self.interpret(cx, batch, &unknown, Conversion::Term).await?) {
@@ -182,19 +182,27 @@ impl Expression {
         if let Code::Variable(var) = self.code {
             return cx.values(&batch.column(var)).await;
         }
-        let mut values = self.by_kernels(cx, batch, Scalar::Unknown, Formula::evaluate).await?;
-        for value in &mut values {
+        let mut values = self.known_values(cx, batch).await?;
+        let mut unknown = Vec::new();
+        for (row, value) in values.iter_mut().enumerate() {
             if let Scalar::Term(written) = *value {
                 *value = Scalar::of_id(written);
             }
+            if matches!(value, Scalar::Unknown) {
+                unknown.push(row as u32);
+            }
         }
-        let unknown = batch.rows_where(|row| matches!(values[row], Scalar::Unknown));
         let ids = self.interpret(cx, batch, &unknown, Conversion::Term).await?;
         let (rows, ids): (Vec<u32>, Vec<Id>) = unknown.into_iter().zip(ids).filter(|(_, id)| *id != LACKING).unzip();
         for (row, value) in rows.into_iter().zip(cx.values(&ids).await?) {
             values[row as usize] = value;
         }
         Ok(values)
+    }
+
+    /// Its value in the rows for which kernels find it.
+    pub async fn known_values(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Scalar>> {
+        self.by_kernels(cx, batch, Scalar::Unknown, Formula::evaluate).await
     }
 
     async fn by_kernels<T: Copy>(

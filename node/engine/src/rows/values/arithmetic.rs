@@ -51,6 +51,9 @@ impl Scalar {
     /// Adds a number so many times to a sum, which is unknown before its first number. None if the result might not fit into an id.
     #[inline]
     pub fn add_to(self, sum: Scalar, times: u32) -> Option<Scalar> {
+        if let (Scalar::Value(Integer(number)), Scalar::Value(Integer(before))) = (self, sum) {
+            return Some(Scalar::integer(before.checked_add(product(number, times.into())?)?));
+        }
         let part = if times == 1 { self } else { self.compute(Operator::Multiply, Scalar::integer(times)) };
         let before = if matches!(sum, Scalar::Unknown) { Scalar::integer(0) } else { sum };
         let sum = before.compute(Operator::Add, part);

@@ -44,6 +44,19 @@ impl Scalar {
         order.map_or(Truth::Unknown, |order| holds(order).into())
     }
 
+    /// Whether a number or a time is less than a bound or greater. None unless that holds in any time zone, too.
+    pub fn side_of(self, bound: Scalar) -> Option<Ordering> {
+        let is_clear = match (self, bound) {
+            (Scalar::Value(Time(_, a)), Scalar::Value(Time(_, b))) => {
+                a.seconds.abs_diff(b.seconds) > ZONE_MATTERS_SECONDS
+            }
+            _ => self.is_number() && bound.is_number(),
+        };
+        let sides = [(Operator::Less, Ordering::Less), (Operator::Greater, Ordering::Greater)];
+        let holds = |(operator, _): &(Operator, _)| is_clear && self.compare(*operator, bound) == Truth::True;
+        sides.into_iter().find(holds).map(|(_, side)| side)
+    }
+
     /// For MIN and MAX: whether it replaces the best value, which is unknown before the first one. None if it takes texts to find out.
     #[inline]
     pub fn is_better(self, best: Scalar, better: Ordering) -> Option<bool> {
