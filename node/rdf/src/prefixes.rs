@@ -39,6 +39,8 @@ pub const COMMON: &[(&str, &str)] = &[
     ("wd", "http://www.wikidata.org/entity/"),
     ("wdt", "http://www.wikidata.org/prop/direct/"),
     ("wikibase", "http://wikiba.se/ontology#"),
+    ("bd", "http://www.bigdata.com/rdf#"),
+    ("hint", "http://www.bigdata.com/queryHints#"),
     ("fn", "http://www.w3.org/2005/xpath-functions#"),
     ("math", "http://www.w3.org/2005/xpath-functions/math#"),
     ("afn", "http://jena.apache.org/ARQ/function#"),

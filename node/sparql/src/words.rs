@@ -79,8 +79,15 @@ const OTHERS: [(&str, &str); 13] = [
     ("STDDEV", "STDEV"),
 ];
 
-/// Keywords of other stores: whose they are, and what to write instead.
-const EXTENSIONS: [(&[&str], &str, &str); 11] = [
+/// Keywords and built-in prefixes of other stores: whose they are, and what to write instead.
+const EXTENSIONS: [(&[&str], &str, &str); 14] = [
+    (
+        &["bif:", "sql:"],
+        "Virtuoso's functions",
+        "search with text:query, and find the other functions in docs/query/sparql.md",
+    ),
+    (&["bds:"], "Blazegraph's search", "search with text:query"),
+    (&["gas:"], "Blazegraph's graph algorithms", "write a property path such as :p+ or :p{1,3}"),
     (&["WITH", "INCLUDE"], "Blazegraph's named sub-queries", "put the SELECT in braces where INCLUDE stands"),
     (
         &["DEFINE"],
@@ -102,10 +109,11 @@ const EXTENSIONS: [(&[&str], &str, &str); 11] = [
     (&["BINDINGS"], "a draft of SPARQL 1.1", "write VALUES"),
 ];
 
-/// The message for a keyword of another store; none for other words.
+/// The message for a keyword or a prefix of another store; none for other words.
 pub(crate) fn extension(word: &str) -> Option<String> {
     let (_, origin, remedy) = EXTENSIONS.iter().find(|(keywords, ..)| is_one_of(word, keywords))?;
-    Some(format!("{} belongs to {origin}, which Beam does not serve: {remedy}", word.to_uppercase()))
+    let name = if word.ends_with(':') { format!("the prefix `{word}`") } else { word.to_uppercase() };
+    Some(format!("{name} belongs to {origin}, which Beam does not serve: {remedy}"))
 }
 
 /// The functions that have a keyword.

@@ -108,6 +108,9 @@ fn a_where_in_a_view_conflicts_only_with_its_keys_and_sees_earlier_operations() 
         assert!(!has_conflict(&cluster, raise, "INSERT DATA { :a99 :balance -1 }").await?);
         assert!(has_conflict(&cluster, raise, "INSERT DATA { :a99 :team :t0 }").await?);
 
+        let richest = "INSERT { ?a :is :rich } WHERE { SELECT ?a { ?a :balance ?sum } ORDER BY DESC(?sum) LIMIT 1 }";
+        assert!(has_conflict(&cluster, richest, "INSERT DATA { :new :balance 1000 }").await?);
+
         // Each operation has the declarations before it, its own blank nodes, and the changes so far.
         let mark = "INSERT { ?a x:mark ?b } WHERE { ?a :mail 'm7' BIND(BNODE() AS ?b) }";
         let copy = "INSERT { ?b :marks ?a } WHERE { ?a x:mark ?b FILTER(isBLANK(?b)) }";

@@ -21,7 +21,8 @@ const SLACK_ROWS: u64 = 4 * BATCH_ROWS as u64;
 /// A request to a view counts as so many rows.
 const REQUEST_ROWS: u64 = BATCH_ROWS as u64 / 4;
 
-/// Subjects with skewed properties. One in twenty is `:rare`, and has many values of `:many` and `:more`.
+/// Subjects with skewed properties. One in twenty is `:rare`, and has many values of `:many` and `:more`. All have `:one`, `:two` and
+/// `:three`, but only the `:hub` has several of each.
 fn facts(chance: &mut StdRng) -> Dataset {
     let mut facts = Dataset::new();
     for number in 0..SUBJECTS {
@@ -38,6 +39,11 @@ fn facts(chance: &mut StdRng) -> Dataset {
         }
         add("age", Literal::from(number as i64 % 100).into());
         add("size", Literal::from(number as i64 % 500).into());
+        let is_hub = number == 7;
+        add("is", iri(if is_hub { "hub" } else { "leaf" }).into());
+        for predicate in ["one", "two", "three"] {
+            (0..if is_hub { 100 } else { 1 }).for_each(|value| add(predicate, Literal::from(value).into()));
+        }
         if number % 20 == 0 {
             add("rare", Literal::from(true).into());
             (0..40).for_each(|value| add(["many", "more"][value as usize % 2], Literal::from(value).into()));

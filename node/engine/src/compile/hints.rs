@@ -40,6 +40,9 @@ impl Compiler<'_> {
         {
             self.filter(block, &E::call("sameTerm", vec![a.clone(), b.clone()]).negated())?;
         }
+        if self.optimizes(Optimization::NegatedOptional) {
+            self.negate_optionals(block, condition)?;
+        }
         if self.optimizes(Optimization::EqualVariables) {
             self.add_copies(block, condition);
         }

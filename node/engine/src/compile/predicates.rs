@@ -7,7 +7,7 @@ use super::Compiler;
 use crate::algebra::rewrite::Optimization;
 use crate::plan::{Action, Join, Step, Triple};
 use crate::rows::batch::Var;
-use crate::rows::ids::Id;
+use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::slot::Slot;
 
 /// With more predicates, a pattern reads them as keys.
@@ -73,8 +73,8 @@ impl Compiler<'_> {
 /// The distinct terms of a variable in a step that is a small table, if all its rows have one.
 fn few_values(step: &Step, var: Var) -> Option<Vec<Id>> {
     let Action::Provider(provider) = &step.action else { return None };
-    let rows = provider.table().filter(|rows| (1..=PREDICATES_MAX).contains(&rows.len) && step.binds.contains(var))?;
-    let mut ids = rows.get(var)?.to_vec();
+    let rows = provider.table().filter(|rows| (1..=PREDICATES_MAX).contains(&rows.len))?;
+    let mut ids = rows.get(var).filter(|ids| !ids.contains(&UNBOUND))?.to_vec();
     ids.sort_unstable();
     ids.dedup();
     Some(ids)

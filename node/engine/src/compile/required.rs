@@ -1,8 +1,12 @@
 //! An OPTIONAL is a plain join if a filter behind it drops the rows in which it finds nothing. The join can then begin with it.
+//! If the filter drops the other rows, as `!BOUND` does, the OPTIONAL is an anti-join.
 
 use super::Compiler;
+use super::block::Block;
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
+use crate::plan::{Action, Mode, Step};
+use crate::rows::bits::Bits;
 use beam_sparql::algebra::{Element, Expression, Pattern};
 use oxrdf::Variable;
 
@@ -74,6 +78,30 @@ impl Compiler<'_> {
             return Ok(Some(Pattern::Sequence(joined)));
         }
         Ok(None)
+    }
+
+    /// Lets each OPTIONAL of a block drop the rows that it has a match for, if a condition is false for all of those.
+    pub(super) fn negate_optionals(&mut self, block: &mut Block, condition: &Expression) -> Result<()> {
+        let Expression::Not(operand) = condition else { return Ok(()) };
+        let Some(("BOUND", [Expression::Variable(variable)])) = operand.as_call() else { return Ok(()) };
+        let var = self.var(variable);
+        let always_binds = |step: &Step| {
+            matches!(step.action, Action::Triple(_) | Action::Path(_) | Action::Union(_))
+                && !step.is_hint
+                && step.binds.contains(var)
+        };
+
+        let recent = self.recent(block.steps.len());
+        for step in &mut block.steps[recent] {
+            let Action::Correlated { pattern, mode: mode @ Mode::Optional, .. } = &mut step.action else { continue };
+            self.meter.spend(super::spatial::VISIT_STEPS * pattern.steps.len())?;
+            if pattern.steps.iter().any(always_binds) {
+                *mode = Mode::Exists(false);
+                step.binds = Bits::default();
+                pattern.read_as_set();
+            }
+        }
+        Ok(())
     }
 
     /// The position of the only element that may bind a variable. None if an outer row may bind it, too.

@@ -2,7 +2,7 @@
 
 use super::Compiler;
 use crate::algebra::rewrite::Optimization;
-use crate::plan::{Modifier, Node, Templates};
+use crate::plan::{Consumer, Modifier, Node, Templates};
 use crate::rows::bits::Bits;
 
 /// A pattern runs at most so often.
@@ -29,7 +29,7 @@ impl Compiler<'_> {
 
     /// Enough rows of a node for triples with these variables. If a template has a blank node, a step of the node must make it.
     pub(super) fn for_templates(&mut self, node: Node, templates: impl Iterator<Item = Bits>) -> Node {
-        let node = self.as_set(node);
+        let mut node = self.as_set(node);
         let can_rerun = matches!(&node, Node::Join(join) if join.is_set) && self.reruns != Reruns::Differ;
         if !can_rerun || !self.optimizes(Optimization::SplitTemplates) {
             return node;
@@ -47,6 +47,9 @@ impl Compiler<'_> {
         }
         if groups.len() < 2 {
             return node;
+        }
+        if let Node::Join(join) = &mut node {
+            join.set_consumer(Consumer::Templates(groups.clone()));
         }
         let settles = self.reruns == Reruns::AgreeIfSettled;
         self.modified(node, Modifier::Templates(Templates { groups, settles }))

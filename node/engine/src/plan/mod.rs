@@ -144,6 +144,8 @@ pub enum Consumer {
     Distinct {
         limit: usize,
     },
+    /// [Templates](crate::operators::templates) with these groups of variables. They stop reading once the rows are a product.
+    Templates(Vec<Bits>),
     Group {
         partials: Vec<Partial>,
         /// The variables that its keys and its other aggregates read.

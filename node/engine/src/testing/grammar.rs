@@ -69,6 +69,11 @@ const GROUPS: &[&str] = &[
     "#T BIND(#V AS ?r%) FILTER(?r% > 1 || ?r% = #N)",
     "#T BIND(#V AS ?r%) ?r% #P #O .",
     "#V ?p #O . #G FILTER(?p IN (#P, #P))",
+    "?a ?p ?b . #T FILTER(?p = #P || #V = #K)",
+    "#M ?c ?p ?d FILTER(?c = ?a || sameTerm(?a, ?d) || #V = ?a)",
+    "#T ?c ?p ?d FILTER(?c = ?b || ?d = ?b)",
+    "#G OPTIONAL { #G } #B FILTER(!BOUND(#V))",
+    "#T OPTIONAL { ?b #P ?d FILTER(#E) } #G FILTER(!BOUND(?d))",
     "VALUES ?p { #P } #G ?a ?p ?b . #V ?p #O .",
     "?a #P ?b . #V ?p ?d .",
 ];
@@ -209,6 +214,7 @@ pub fn alternatives(symbol: &str) -> &'static [&'static str] {
             "SELECT ?a (#A AS ?n%) { #T } GROUP BY ?a",
             "OPTIONAL { SELECT ?b ?c { ?b #P ?c } ORDER BY ?c ?b LIMIT 1 }",
             "#T LATERAL { #T FILTER(#E) }",
+            "SELECT DISTINCT * { #T FILTER(#E) }",
         ],
         "o" => OBSERVERS,
         "s" => SCANS,
@@ -426,6 +432,13 @@ pub const WORDINGS: &[&str] = &[
     <=> SELECT ?a { ?a $k ?k ; $v ?v BIND(?v AS ?w) FILTER(?w = 7) }",
     "SELECT * { ?a ?p ?b FILTER(?a = $x || ?b = $x) }
     <=> SELECT ?a ?p ?b { { ?a ?p ?b FILTER(?a = $x) } UNION { ?a ?p ?b FILTER(?b = $x && ?a != $x) } }",
+    "SELECT ?a ?p ?b { ?c $v 7 . ?a ?p ?b FILTER(?a = ?c || ?b = ?c) }
+    <=> SELECT ?a ?p ?b { { ?a $v 7 ; ?p ?b } UNION { ?b $v 7 . ?a ?p ?b FILTER(?a != ?b) } }",
+    "SELECT ?a { ?a :rare ?r ; $k ?k OPTIONAL { ?b $k ?k ; $m ?m FILTER(?a != ?b) } FILTER(!BOUND(?m)) }
+    <=> SELECT ?a { ?a :rare ?r ; $k ?k FILTER NOT EXISTS { ?b $k ?k ; $m ?m FILTER(?a != ?b) } }",
+    "SELECT (COUNT(*) AS ?n) { ?a ?p ?b . ?b ?p ?c FILTER(?p = :rare) } <=> SELECT (COUNT(*) AS ?n) { ?a :rare ?b . ?b :rare ?c }",
+    "CONSTRUCT { ?a :p ?b ; :q ?c ; :r ?d } { ?a :is :hub ; :one ?b ; :two ?c ; :three ?d }
+    <=> CONSTRUCT { ?a :p ?b ; :q ?c ; :r ?d } { ?a :is :hub { ?a :one ?b } UNION { ?a :two ?c } UNION { ?a :three ?d } }",
     "SELECT ?m { ?a $m ?m BIND(?a AS ?b) ?b $v 7 } <=> SELECT ?m { ?a $m ?m ; $v 7 }
     <=> SELECT ?m { { SELECT (?a AS ?b) ?m { ?a $m ?m } } ?b $v 7 }",
     "SELECT ?b { $x ?p ?b FILTER(?p = $m) } <=> SELECT ?b { ?a ?p ?b FILTER(?p IN ($m) && ?a = $x) } <=> SELECT ?b { $x $m ?b }",

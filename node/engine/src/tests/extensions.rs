@@ -38,6 +38,12 @@ fn lateral_has_the_rows_of_jena() {
         ),
         // A sub-select sees only the variables that it selects.
         ("SELECT * { VALUES ?s { :b :c } LATERAL { SELECT ?o { ?s :p ?o } ORDER BY ?o LIMIT 1 } }", "b a | c a"),
+        // With `*` it sees all, also those that only its filter has.
+        (
+            "SELECT * { VALUES ?m { 1 2 } LATERAL { SELECT * { :a :n ?n FILTER(?n > ?m) } ORDER BY ?n LIMIT 1 } }",
+            "1 2 | 2 4",
+        ),
+        ("SELECT * { VALUES ?m { 1 2 } LATERAL { SELECT ?n { SELECT * { :a :n ?n FILTER(?n > ?m) } } } }", ""),
         ("SELECT * { VALUES ?s { :b :c } LATERAL { OPTIONAL { SELECT * { ?s :n ?n } LIMIT 1 } } }", "b 3 | c -"),
         ("SELECT * { VALUES ?s { :a :c } LATERAL { SELECT ?s (COUNT(*) AS ?c) { ?s :n ?n } GROUP BY ?s } }", "a 4"),
         ("SELECT * { VALUES ?s { :a :b } LATERAL { ?s :n ?n MINUS { ?s :p :d } FILTER(?n > 2) } }", "a 4 | a 8"),
@@ -118,6 +124,7 @@ fn the_label_service_takes_the_first_language_that_has_a_text() {
         (format!("SELECT ?s {{ ?s :of ?o {english} }} ORDER BY DESC(?sLabel) LIMIT 1"), "Q2"),
         (format!("SELECT ?sLabel (COUNT(*) AS ?n) {{ ?s :of ?o {english} }} GROUP BY ?sLabel"), "one@en 1 | zwei@de 1"),
         (format!("SELECT (STRLEN(?sLabel) AS ?n) {{ ?s :of ?o {english} FILTER(LANG(?sLabel) = 'de') }}"), "4"),
+        (format!("CONSTRUCT {{ ?s :name ?sLabel }} {{ ?s :of wd:Q2 {english} }}"), "Q1 name one@en"),
         (format!("SELECT ?sLabel {{ ?s :of ?sLabel {english} }}"), "text | Q2"),
         (format!("SELECT * {{ {{ SELECT ?sLabel {{ ?s :of wd:Q2 OPTIONAL {{ {english} }} }} }} }}"), "one@en"),
         (
@@ -135,6 +142,8 @@ fn the_label_service_takes_the_first_language_that_has_a_text() {
         service("fr", "?s rdfs:label ?sName")
     );
     assert_eq!(plan(&items(), &update).unwrap().inserts.len(), 1);
+    let by_name = format!("{WIKIBASE} INSERT {{ ?s :name ?sLabel }} WHERE {{ ?s :of ?o {english} }}");
+    assert_eq!(plan(&items(), &by_name).unwrap().inserts.len(), 2);
     let several = memory(&format!("{WIKIBASE} :a a :T ; skos:altLabel 'x'@en, 'y'@en ."));
     let joined = rows(&several, &format!("SELECT ?sAltLabel {{ ?s a :T {english} }}"));
     assert!(["x, y@en", "y, x@en"].contains(&joined.as_str()), "{joined}");
@@ -157,6 +166,11 @@ fn other_extensions_are_named_with_their_remedy() {
         ("SELECT ?s WITH { SELECT ?s { ?s :p ?o } } AS %a WHERE { INCLUDE %a }", "named sub-queries"),
         ("SELECT ?s { ?s :p ?o OPTION (TRANSITIVE) }", "Virtuoso's options"),
         ("DEFINE input:inference 'a' SELECT * {}", "Virtuoso's pragmas"),
+        (
+            "SELECT ?s { ?s :p ?o . ?o bif:contains 'a' }",
+            "Virtuoso's functions, which Beam does not serve: search with text:query",
+        ),
+        ("SELECT ?s { ?o bds:search 'a' }", "text:query"),
         ("SELECT * { LET (?a := 1) }", "BIND("),
         ("SELECT (MODE(?n) AS ?m) { ?s :n ?n }", "GROUP BY"),
         ("SELECT (afn:strjoin('-', 'a', 'b') AS ?x) {}", "CONCAT"),

@@ -49,6 +49,20 @@ fn kernels_have_the_results_of_the_interpreter() {
 }
 
 #[test]
+fn extremes_of_a_formula_are_those_of_the_interpreter() {
+    for aggregate in ["MIN(IF(?first, ?a, ?b))", "MAX(IF(?first, ?a, ?b))", "MAX(IF(?first, ?a, ?b) * 1)"] {
+        let all = terms().join(" ");
+        let pairs = format!(
+            "VALUES ?a {{ {all} }} VALUES ?b {{ 2 'a' '2020-01-01'^^xsd:date }} VALUES ?first {{ true false }}"
+        );
+        let query = format!("{PREFIXES} SELECT ?a ?b ({aggregate} AS ?x) {{ {pairs} }} GROUP BY ?a ?b");
+        let [found, expected] = [Memory::default(), plain(&Dataset::new())]
+            .map(|database| HashSet::<_>::from_iter(database.query(&query, None).unwrap().1));
+        assert_eq!(found.symmetric_difference(&expected).next(), None, "{aggregate}");
+    }
+}
+
+#[test]
 fn a_hash_join_finds_all_equal_values() {
     ["?a = ?b", "COALESCE(?a) = COALESCE(?b)", "?a * 1 = -?b"]
         .map(|condition| format!("FILTER({condition})"))

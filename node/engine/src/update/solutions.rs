@@ -1,16 +1,17 @@
 //! Finds the rows of an update's WHERE, where a SELECT would: in a view that holds all facts, or else here.
 //!
-//! A view gets the text of the one operation, and returns the rows with their read set. It knows nothing of the changes that earlier
-//! operations have planned. So its rows count only if none of these changes is in the read set. That is the test by which the log
-//! judges a conflict, and it is enough for the [same reason](crate::limits::reads).
+//! A view gets the text of the one operation, and returns the rows with their read set. Views know nothing of the changes that earlier
+//! operations have planned, also when they run only fragments. So their rows count only if none of these changes is in the read set. That
+//! is the test by which the log judges a conflict, and it is enough for the [same reason](crate::limits::reads).
 
 use super::answer::{Answer, collect, evaluate};
 use super::{Plan, template};
 use crate::algebra::parse::{Footprint, Query, Text, Update};
 use crate::algebra::rewrite::is_transfer;
 use crate::context::Options;
-use crate::data::overlay::Overlay;
+use crate::data::overlay::{Overlay, Planned};
 use crate::limits::Limits;
+use crate::limits::reads::Reads;
 use crate::run::output::Event;
 use crate::{QueryError, Result};
 use beam_sparql::algebra::{self, Form, Modify, Name, Operation, TermPattern, TriplePattern};
@@ -100,43 +101,64 @@ fn has_blank(triple: &TriplePattern) -> bool {
 impl Plan<'_> {
     /// The rows of the operation at a position of an update. What they depend on is added to the read set.
     pub(super) async fn solutions(&mut self, update: &Update, position: usize, modify: &Modify) -> Result<Answer> {
-        if let Some(answer) = Box::pin(self.in_a_view(update, position, modify)).await? {
-            self.reads.merge(&answer.reads);
-            return Ok(answer);
+        let may_try = !update.calls_out && self.discarded < DISCARDED_MAX;
+        if may_try && let Some(outcome) = Box::pin(self.without_changes(update, position, modify)).await {
+            // A rewrite may have given other names to its variables in the text by itself.
+            let variables = columns(modify).into_iter().map(|variable| variable.as_str().into()).collect();
+            let expected = Shape::Solutions { variables };
+            match outcome {
+                Ok(answer) if answer.shape == expected && !self.planned.is_in(&answer.reads) => {
+                    self.reads.merge(&answer.reads);
+                    return Ok(answer);
+                }
+                Ok(_) => self.discarded += 1,
+                // With the changes, the rows may be fewer.
+                Err(error) if !self.planned.is_empty() && is_too_large(&error) => self.discarded += 1,
+                Err(error) => return Err(error),
+            }
         }
 
+        let reads = std::mem::take(&mut self.reads);
+        let mut answer = self.here(modify, Facts::Changed, reads).await?;
+        self.reads = std::mem::take(&mut answer.reads);
+        Ok(answer)
+    }
+
+    /// The rows of an operation in the stored version. None unless views find these faster than the rows with the changes.
+    async fn without_changes(&mut self, update: &Update, position: usize, modify: &Modify) -> Option<Result<Answer>> {
+        let in_a_view = self.views.and_then(|views| {
+            let text = update.operation_text(position, views.text())?;
+            views.solutions(text, self.limits)
+        });
+        match in_a_view {
+            Some(events) => Some(collect(events, self.limits.memory_bytes_max).await),
+            None if self.planned.is_empty() || self.source.fragments().is_none() => None,
+            None => Some(self.here(modify, Facts::Stored, Reads::default()).await),
+        }
+    }
+
+    /// Runs the WHERE of an operation at this node, after the changes so far or before them. It adds to a read set.
+    async fn here(&mut self, modify: &Modify, facts: Facts, reads: Reads) -> Result<Answer> {
         let query = query_of(modify, Footprint { bytes: self.memory.used(), held: None });
         let mut limits = self.limits.clone();
         if is_transfer(modify) {
             limits.settings.inference = None;
         }
-        let options = Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, limits) };
-        let mut answer = evaluate(&query, &Overlay::new(self.source, &self.planned), options).await?;
-        self.reads = std::mem::take(&mut answer.reads);
-        Ok(answer)
-    }
+        let options = Options { reads: Some(reads), ..Options::new(self.env, limits) };
 
-    /// None if no view can run the operation, or if earlier ones have changed what it reads.
-    async fn in_a_view(&mut self, update: &Update, position: usize, modify: &Modify) -> Result<Option<Answer>> {
-        let Some(views) = self.views else { return Ok(None) };
-        if update.calls_out || self.discarded >= DISCARDED_MAX {
-            return Ok(None);
-        }
-        let Some(text) = update.operation_text(position, views.text()) else { return Ok(None) };
-        let Some(events) = views.solutions(text, self.limits) else { return Ok(None) };
-
-        // A rewrite may have given other names to its variables in the text by itself.
-        let variables = columns(modify).into_iter().map(|variable| variable.as_str().into()).collect();
-        let expected = Shape::Solutions { variables };
-        match collect(events, self.limits.memory_bytes_max).await {
-            Ok(answer) if answer.shape == expected && !self.planned.is_in(&answer.reads) => return Ok(Some(answer)),
-            Ok(_) => self.discarded += 1,
-            // With the changes, the rows may be fewer.
-            Err(error) if !self.planned.is_empty() && is_too_large(&error) => self.discarded += 1,
-            Err(error) => return Err(error),
-        }
-        Ok(None)
+        let unchanged = Planned::default();
+        let changes = match facts {
+            Facts::Stored => &unchanged,
+            Facts::Changed => &self.planned,
+        };
+        evaluate(&query, &Overlay::new(self.source, changes), options).await
     }
+}
+
+/// The facts that a WHERE reads.
+enum Facts {
+    Stored,
+    Changed,
 }
 
 fn is_too_large(error: &QueryError) -> bool {

@@ -23,7 +23,7 @@ use crate::place;
 use crate::tokens::{Kind, Lexer, Token, broken_iri};
 use beam_functions::{Budget, Unlimited};
 use oxiri::Iri;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 /// How deep brackets of all kinds, and `!`, may nest. Sub-selects and `FILTER(EXISTS { … })` take two brackets for each level, and 256
@@ -113,6 +113,8 @@ struct Parser<'t> {
     /// Whether [`STAR_VERSION`] is in force.
     is_star: bool,
     scope: scope::Scope<'t>,
+    /// For each LATERAL around the next token, the variables that are in scope before it.
+    laterals: Vec<HashSet<&'t str>>,
     labels: terms::Labels<'t>,
     /// Where the current expression stands, and what it has used.
     clause: aggregates::Clause<'t>,
@@ -163,6 +165,7 @@ impl<'t> Parser<'t> {
             is_in_service: false,
             is_star: dialect.is_star,
             scope: scope::Scope::default(),
+            laterals: Vec::new(),
             labels: terms::Labels::default(),
             clause: aggregates::Clause::default(),
             template: None,

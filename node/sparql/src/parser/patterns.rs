@@ -101,7 +101,9 @@ impl<'t> Parser<'t> {
     fn lateral(&mut self, keyword: Token<'t>) -> Read<Element> {
         let left: HashSet<&str> = self.scope.names().collect();
         self.options.budget.work(100 * left.len())?;
+        self.laterals.push(left);
         let pattern = self.group("LATERAL")?;
+        let left = self.laterals.pop().expect("it was pushed above");
         self.options.budget.work(self.end - keyword.at)?;
         match assigned(&pattern, &|variable| left.contains(variable.as_str())) {
             Some(variable) => Err(keyword.wrong(format!(

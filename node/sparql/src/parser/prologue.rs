@@ -123,6 +123,9 @@ impl<'t> Parser<'t> {
 
     /// What to do about a prefix that isn't declared: the nearest one that is, or the declaration that is missing.
     fn declaration_of(&self, prefix: &str) -> String {
+        if let Some(message) = words::extension(&format!("{prefix}:")) {
+            return message;
+        }
         let suggestions = self.options.suggestions;
         let declaration = |name: &str| suggestions.iter().find(|(known, _)| *known == name);
         let mut declared: Vec<&str> = self.prefixes.keys().copied().filter(|name| !name.is_empty()).collect();

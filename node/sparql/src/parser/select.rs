@@ -3,12 +3,12 @@
 use super::Parser;
 use super::aggregates::{Place, Use};
 use super::modifiers::{GroupBy, Modifiers};
-use crate::algebra::{Dataset, Element, Expression, Pattern};
+use crate::algebra::{Dataset, Element, Expression, OrderKey, Pattern};
 use crate::error::{Fault, Read, short};
 use crate::tokens::{Kind, Token};
 use crate::words;
 use oxrdf::Variable;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::mem::take;
 
 /// What a query returns of its rows.
@@ -131,7 +131,11 @@ impl<'t> Parser<'t> {
                     star.wrong("with GROUP BY or an aggregate, SELECT names its variables: `*` is not possible")
                 );
             }
-            Selection::All(_) => (Some(self.variables_in_scope()?), Vec::new()),
+            Selection::All(_) => {
+                let mut variables = self.variables_in_scope()?;
+                variables.extend(self.outer_variables(&pattern, &modifiers.order_by)?);
+                (Some(variables), Vec::new())
+            }
             Selection::Some(items) => (Some(self.check_selection(&items, is_grouped)?), items),
         };
         // The standard applies HAVING before the names of SELECT have values. Nobody means that, so such a condition waits for them.
@@ -165,6 +169,26 @@ impl<'t> Parser<'t> {
         self.scope.clear();
         names.iter().for_each(|name| self.scope.insert(name));
         Ok(names.into_iter().map(Variable::new_unchecked).collect())
+    }
+
+    /// The variables before a LATERAL that a sub-select reads, but does not have in scope. `SELECT *` hides none of them.
+    fn outer_variables(&self, pattern: &Pattern, order: &[OrderKey]) -> Read<BTreeSet<Variable>> {
+        let mut outer = BTreeSet::new();
+        if self.laterals.is_empty() {
+            return Ok(outer);
+        }
+        let mut visited = 0;
+        let mut add = |variable: &Variable| {
+            visited += self.laterals.len();
+            let name = variable.as_str();
+            if !self.scope.contains(name) && self.laterals.iter().any(|left| left.contains(name)) {
+                outer.insert(variable.clone());
+            }
+        };
+        pattern.variables(&mut add);
+        order.iter().for_each(|key| key.expression.variables(&mut add));
+        self.options.budget.work(100 * visited)?;
+        Ok(outer)
     }
 
     /// Checks the items of a SELECT against the scope, which then has their names only. Returns these, each once.

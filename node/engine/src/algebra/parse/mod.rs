@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 pub use written::{Request, Written, decode};
 
 use super::bindings::Substitution;
-use super::rewrite::{Rewriter, expand_labels, resolve_dataset};
+use super::rewrite::{Rewriter, expand_labels, expand_labels_of_update, resolve_dataset};
 use crate::QueryError;
 use crate::limits::Limits;
 use crate::limits::memory::{Held, Memory};
@@ -117,7 +117,7 @@ impl<'a> Text<'a> {
             let substitution = Substitution::new(self.bindings, self.sparql, meter)?;
             let mut query =
                 beam_sparql::parse_query(self.sparql, &self.options(&bound, meter)).map_err(|e| refusal(e, meter))?;
-            expand_labels(&mut query.pattern, meter)?;
+            expand_labels(&mut query, meter)?;
             substitution.query(&mut query)?;
             let mut rewriter = Rewriter::new(meter);
             rewriter.pattern(&mut query.pattern)?;
@@ -149,7 +149,7 @@ impl<'a> Text<'a> {
                 self.give_dataset(&mut operation, meter)?;
                 limits.rights.check_source(&operation)?;
                 if let Operation::Modify(modify) = &mut operation {
-                    expand_labels(&mut modify.pattern, meter)?;
+                    expand_labels_of_update(modify, meter)?;
                     written.insert(operations.len(), place);
                 }
                 substitution.operation(&mut operation)?;

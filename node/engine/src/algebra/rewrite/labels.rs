@@ -1,7 +1,7 @@
 //! The label service of Wikibase, as plain SPARQL over the database's own facts.
 //!
 //! `SERVICE wikibase:label { bd:serviceParam wikibase:language "fr,en" }` binds `?xLabel`, `?xAltLabel` and `?xDescription` for each `?x`,
-//! if its SELECT mentions them and no pattern binds them. With triples such as `?x rdfs:label ?name`, it binds just their objects.
+//! if its SELECT or a template mentions them and no pattern binds them. With triples such as `?x rdfs:label ?name`, it binds just their objects.
 //!
 //! The service runs after all other parts of its group. It takes the texts of the first language that has any, and joins several by
 //! commas. A missing label is the id of the entity, or else the text of the term.
@@ -11,7 +11,7 @@ use super::variables::in_scope;
 use crate::algebra::parse::refusal;
 use crate::limits::meter::Meter;
 use crate::{QueryError, Result};
-use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern};
+use beam_sparql::algebra::{Element, Expression, Form, Modify, Name, Pattern, Query, TermPattern, TriplePattern};
 use beam_sparql::{Child, LABEL_SERVICE};
 use oxrdf::vocab::rdfs;
 use oxrdf::{Literal, NamedNodeRef, Variable};
@@ -32,12 +32,32 @@ const ENDINGS: [(&str, NamedNodeRef<'_>); 3] = [
     ("Description", NamedNodeRef::new_unchecked("http://schema.org/description")),
 ];
 
-/// Replaces each label service in the pattern of a query or an update.
-pub fn expand_labels(pattern: &mut Pattern, meter: &Meter<'_>) -> Result<()> {
+/// Replaces each label service in a query.
+pub fn expand_labels(query: &mut Query, meter: &Meter<'_>) -> Result<()> {
+    match &query.form {
+        Form::Construct(triples) => expand(&mut query.pattern, triples.iter(), meter),
+        Form::ConstructQuads(quads) => expand(&mut query.pattern, quads.iter().flat_map(|quads| &quads.triples), meter),
+        _ => expand(&mut query.pattern, [].iter(), meter),
+    }
+}
+
+/// Replaces each label service in the WHERE of an update.
+pub fn expand_labels_of_update(modify: &mut Modify, meter: &Meter<'_>) -> Result<()> {
+    let templates = modify.delete.iter().chain(&modify.insert).flat_map(|quads| &quads.triples);
+    expand(&mut modify.pattern, templates, meter)
+}
+
+fn expand<'t>(
+    pattern: &mut Pattern,
+    templates: impl Iterator<Item = &'t TriplePattern>,
+    meter: &Meter<'_>,
+) -> Result<()> {
     if !has_service(Child::Pattern(pattern)) {
         return Ok(());
     }
-    Labels { meter, made: 0 }.select(pattern)
+    let mut mentioned = BTreeSet::new();
+    templates.for_each(|triple| triple.variables(&mut |variable| mentioned.extend([variable.clone()])));
+    Labels { meter, made: 0 }.select(pattern, mentioned)
 }
 
 fn has_service(node: Child<&Pattern, &Expression, &Variable>) -> bool {
@@ -65,9 +85,8 @@ struct Labels<'a> {
 type Unbound = BTreeSet<Variable>;
 
 impl Labels<'_> {
-    /// Expands the services of a SELECT, or of a whole pattern without one.
-    fn select(&mut self, pattern: &mut Pattern) -> Result<()> {
-        let mut unbound = BTreeSet::new();
+    /// Expands the services of a SELECT, or of a whole pattern without one. `unbound` has the variables of its templates.
+    fn select(&mut self, pattern: &mut Pattern, mut unbound: Unbound) -> Result<()> {
         let mut bound = BTreeSet::new();
         let mut visited = 0;
         sort_variables(Child::Pattern(pattern), &mut [&mut unbound, &mut bound], &mut visited);
@@ -83,7 +102,7 @@ impl Labels<'_> {
     fn visit(&mut self, node: Child<&mut Pattern, &mut Expression, &mut Variable>, names: &Unbound) -> Result<()> {
         let mut children = Vec::new();
         match node {
-            Child::Pattern(pattern @ Pattern::Project(..)) => return self.select(pattern),
+            Child::Pattern(pattern @ Pattern::Project(..)) => return self.select(pattern, Unbound::new()),
             Child::Pattern(pattern) if is_service(pattern) => {
                 *pattern = Pattern::Sequence(vec![Element::Join(take(pattern))]);
                 return self.visit(Child::Pattern(pattern), names);

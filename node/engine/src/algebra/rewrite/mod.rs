@@ -18,7 +18,7 @@ mod special_graphs;
 mod variables;
 
 pub use extensions::{TEXT_QUERY, instead_of_function};
-pub use labels::expand_labels;
+pub use labels::{expand_labels, expand_labels_of_update};
 pub use noticed::noticed;
 pub use special_graphs::{check_written_graph, graphs_meant_by, resolve_dataset};
 pub use variables::in_scope;
@@ -76,12 +76,14 @@ listed! {
         Constants,
         /// A variable predicate that a filter or a table confines to a few IRIs is replaced by these, so that their lists serve it.
         FixedPredicates,
-        /// `FILTER(?s = :a || ?o = :a)` adds a table with a row for each side, so that the join can look up both.
+        /// `FILTER(?s = :a || ?o = :a)` adds a row for each side, so that the join can look up both. So does `?s = ?x || ?o = ?x`.
         Alternatives,
         /// A filter or a pattern with a variable that BIND has only renamed counts for the original, too.
         Definitions,
         /// An OPTIONAL is a plain join if a filter drops the rows in which it finds nothing, so that the join can begin with it.
         RequiredOptional,
+        /// An OPTIONAL runs as NOT EXISTS if `!BOUND` drops the rows in which it finds something, so that it stops at the first match.
+        NegatedOptional,
         /// Below DISTINCT, EXISTS, ASK and templates, a join drops repeated rows, and stops at the first match of what only has to exist.
         Sets,
         /// If no triple of a template has all variables, the pattern may run for each by itself, so that their values are not multiplied.

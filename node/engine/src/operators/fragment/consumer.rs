@@ -22,6 +22,11 @@ impl<'a> Builder<'_, 'a> {
         let is_start = *pending == join.all() && bound.is_empty() && rows == 1.0;
         match consumer {
             Consumer::Top(sort) if keeps_rows => self.add_top(sort),
+            Consumer::Templates(groups) => {
+                let needed = self.place.needed.without(WEIGHT);
+                let has_all_groups = !groups.iter().any(|group| needed.is_subset(group));
+                self.star.may_be_product = has_all_groups && !self.star.further.is_empty();
+            }
             _ if self.are_few(self.rows()) => {}
             Consumer::First => self.star.begins_small = true,
             // OPTIONAL would put the rows into an order that depends on the limit, and pages of a result would overlap.

@@ -11,7 +11,7 @@ use std::ops::Range;
 /// The id range of all IRIs and blank nodes. In a request, it stands for all terms.
 pub const ALL_ID_PREFIXES: Range<u64> = 1 << 56..3 << 56;
 /// The most full replies for one range: six times what is wanted.
-const REPLIES_MAX: usize = 96;
+pub const REPLIES_MAX: usize = 96;
 /// After so many ranges that were too large, the rows are taken to have few centres, which no range divides.
 const OVERFLOWS_MAX: usize = 3;
 
@@ -67,11 +67,9 @@ impl Ranges {
         (!self.current.is_empty()).then_some([from, self.current.end])
     }
 
-    /// With more replies, the current range is given up and [narrowed](Ranges::narrow).
-    pub fn replies_max(&self) -> usize {
-        let can_narrow =
-            self.spread != Spread::Constant && self.current.end != u64::MAX && self.overflows < OVERFLOWS_MAX;
-        if can_narrow { REPLIES_MAX } else { usize::MAX }
+    /// Whether the current range can be given up and [narrowed](Ranges::narrow) if it has more than [`REPLIES_MAX`] replies.
+    pub fn can_narrow(&self) -> bool {
+        self.spread != Spread::Constant && self.current.end != u64::MAX && self.overflows < OVERFLOWS_MAX
     }
 
     pub fn narrow(&mut self) {

@@ -4,7 +4,7 @@
 //! [id range](super::ranges). A range that OFFSET skips as a whole is only counted.
 
 use super::encode::decode;
-use super::ranges::{ALL_ID_PREFIXES, Ranges, Spread};
+use super::ranges::{ALL_ID_PREFIXES, REPLIES_MAX, Ranges, Spread};
 use super::star::{SUBJECT, SemiJoin, Star, mentioned_by, pays_scan_by_object};
 use crate::Result;
 use crate::context::Cx;
@@ -62,6 +62,8 @@ enum Reply {
     Rows { keys: Range<usize>, chunks: Vec<FragmentRows> },
     /// The api node must find the rows of these centres.
     LeftOut { keys: Range<usize>, centres: Vec<TermId> },
+    /// The api node must find all rows, because some centre has very many. Rows of earlier replies then come again.
+    GivenUp { keys: Range<usize> },
 }
 
 impl Page for Reply {}
@@ -306,7 +308,12 @@ impl<'a> Request<'a> {
             }
 
             let spool = cx.spool();
-            let Some(replies) = views.run(&fragment, &spool, ranges.replies_max()).await? else {
+            let replies_max = if ranges.can_narrow() || self.star.may_be_product { REPLIES_MAX } else { usize::MAX };
+            let Some(replies) = views.run(&fragment, &spool, replies_max).await? else {
+                if !ranges.can_narrow() {
+                    out.emit(Reply::GivenUp { keys }).await;
+                    break;
+                }
                 ranges.narrow();
                 continue;
             };
@@ -335,6 +342,7 @@ impl<'a> Request<'a> {
                 let of_centre = move |centre| self.rows_of_frequent(cx, self.keys.slice(keys.clone()), centre);
                 stream::iter(centres).map(of_centre).try_flatten().boxed()
             }
+            Reply::GivenUp { keys } => self.rows_here(cx, self.keys.slice(keys)),
         }
     }
 
@@ -357,16 +365,19 @@ impl<'a> Request<'a> {
         }))
     }
 
-    /// Joins the steps of the star at the api node, for the keys that agree with one centre.
+    /// The rows of the keys that agree with one centre.
     fn rows_of_frequent(&self, cx: Cx<'a>, keys: Batch, centre: TermId) -> Result<Rows<'a>> {
-        let Star { first, ref further, .. } = self.star;
         let centres = vec![cx.ids.number([centre])?[0]; keys.len];
-        let keys = Slot::bind_all(keys, [(self.star.centre(), centres)]);
+        Ok(self.rows_here(cx, Slot::bind_all(keys, [(self.star.centre(), centres)])))
+    }
 
+    /// Joins the steps of the star at the api node.
+    fn rows_here(&self, cx: Cx<'a>, keys: Batch) -> Rows<'a> {
+        let Star { first, ref further, .. } = self.star;
         let vars = self.vars.clone();
         let needed = &vars | &mentioned_by(further);
         let rows = keys.into_rows(cx).map_ok(move |keys| first.join(cx, keys, needed.clone())).try_flatten();
-        Ok(run_here(cx, further, rows.boxed(), vars.clone()).map_ok(move |batch| batch.keep(&vars)).boxed())
+        run_here(cx, further, rows.boxed(), vars.clone()).map_ok(move |batch| batch.keep(&vars)).boxed()
     }
 }
 

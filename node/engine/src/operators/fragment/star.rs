@@ -52,6 +52,8 @@ pub struct Star<'a> {
     pub(super) begins_small: bool,
     /// It does not matter how often a row comes.
     pub(super) is_set: bool,
+    /// Its reader stops early if the rows of a centre are a product, so views must not send all of those at once.
+    pub(super) may_be_product: bool,
     /// Of so many first rows, only the number is needed.
     pub(super) skipped: usize,
     /// The rows that are expected for a key.
@@ -92,6 +94,7 @@ impl<'a> Star<'a> {
             is_sorted: false,
             begins_small: false,
             is_set: false,
+            may_be_product: false,
             skipped: 0,
             fanout: first.fanout(cx, bound),
             facts: first.facts(cx),
