@@ -97,9 +97,13 @@ fn a_write_that_changes_the_rows_of_a_where_is_a_conflict() {
 }
 
 #[test]
-fn a_where_in_a_view_conflicts_only_with_its_keys_and_sees_earlier_operations() {
+fn a_where_conflicts_only_with_its_keys_and_sees_earlier_operations() {
+    [1, 3].into_iter().for_each(with_accounts);
+}
+
+fn with_accounts(partitions: u32) {
     run(async {
-        let cluster = Cluster::start(1, Sizes::default()).await?;
+        let cluster = Cluster::start(partitions, Sizes::default()).await?;
         let accounts =
             String::from_iter((0..500).map(|n| format!(":a{n} :mail 'm{n}' ; :team :t{} ; :balance {n} . ", n / 20)));
         cluster.update(&format!("INSERT DATA {{ {accounts} }}")).await?;

@@ -12,6 +12,7 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
 const SUBJECTS: usize = 4000;
+const HUB_VALUES: i64 = 100;
 /// With these batches, the facts are as many as 64 times their number would be with the usual ones.
 const BATCH_ROWS: usize = 256;
 
@@ -42,7 +43,7 @@ fn facts(chance: &mut StdRng) -> Dataset {
         let is_hub = number == 7;
         add("is", iri(if is_hub { "hub" } else { "leaf" }).into());
         for predicate in ["one", "two", "three"] {
-            (0..if is_hub { 100 } else { 1 }).for_each(|value| add(predicate, Literal::from(value).into()));
+            (0..if is_hub { HUB_VALUES } else { 1 }).for_each(|value| add(predicate, Literal::from(value).into()));
         }
         if number % 20 == 0 {
             add("rare", Literal::from(true).into());
@@ -111,4 +112,17 @@ fn no_wording_does_much_more_work_than_the_best() {
         }
     }
     assert!(cliffs.is_empty(), "{}", cliffs.join("\n"));
+}
+
+#[test]
+fn views_do_not_send_the_product_of_one_subject() {
+    let mut cluster = Cluster::with(2, None, Sizes::default().with(Size::BatchRows, BATCH_ROWS));
+    cluster.replace(&facts(&mut StdRng::seed_from_u64(seed())));
+
+    for subject in [":n7", "?a :is :hub ;"] {
+        let pattern = format!("{subject} :one ?b ; :two ?c ; :three ?d");
+        let operators = cluster.analyze(&format!("CONSTRUCT {{ :it :has ?b, ?c, ?d }} {{ {pattern} }}"));
+        let bytes: u64 = operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| traffic.bytes).sum();
+        assert!(bytes < HUB_VALUES.pow(3) as u64, "{bytes} bytes for {pattern}");
+    }
 }

@@ -36,6 +36,16 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+/// With more full replies, the centres of one batch have far more rows than facts.
+const PRODUCT_REPLIES_MAX: usize = 4;
+
+/// What follows a range with too many replies.
+#[derive(PartialEq)]
+enum Overflow {
+    Narrow,
+    GiveUp,
+}
+
 /// The variables of the rows that views send.
 struct Columns {
     returned: Vec<Var>,
@@ -308,9 +318,9 @@ impl<'a> Request<'a> {
             }
 
             let spool = cx.spool();
-            let replies_max = if ranges.can_narrow() || self.star.may_be_product { REPLIES_MAX } else { usize::MAX };
+            let (replies_max, overflow) = self.replies_max(cx, &ranges, keys.len());
             let Some(replies) = views.run(&fragment, &spool, replies_max).await? else {
-                if !ranges.can_narrow() {
+                if overflow == Overflow::GiveUp {
                     out.emit(Reply::GivenUp { keys }).await;
                     break;
                 }
@@ -331,6 +341,17 @@ impl<'a> Request<'a> {
             ranges.advance(rows);
         }
         Ok(())
+    }
+
+    /// The most replies for the current range of so many keys, and what to do about more.
+    fn replies_max(&self, cx: Cx<'_>, ranges: &Ranges, keys: usize) -> (usize, Overflow) {
+        let has_few_centres = || self.star.first.fanout(cx, &self.keys.vars()) * keys as f64 <= cx.full_rows() as f64;
+        match (self.star.may_be_product, ranges.can_narrow()) {
+            (true, _) if has_few_centres() => (PRODUCT_REPLIES_MAX, Overflow::GiveUp),
+            (_, true) => (REPLIES_MAX, Overflow::Narrow),
+            (true, false) => (REPLIES_MAX, Overflow::GiveUp),
+            (false, false) => (usize::MAX, Overflow::Narrow),
+        }
     }
 
     fn rows_of(self: Arc<Self>, cx: Cx<'a>, reply: Reply) -> Rows<'a> {
