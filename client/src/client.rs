@@ -12,6 +12,7 @@ use beam_wire::env::{Env, Task};
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;
+use beam_wire::message::request::Bounded;
 use beam_wire::quic::{
     Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service, Tls,
 };
@@ -83,6 +84,8 @@ impl ClientOptions {
 pub struct Client {
     inner: Arc<Inner>,
     timeout: Duration,
+    /// The greatest age of what this clone reads at `Recent` and `AtLeast`.
+    max_age: Option<Duration>,
     /// The size of the query or update that the calls of this clone send.
     pub(crate) text_bytes: usize,
     /// Whether that may have SERVICE or LOAD.
@@ -174,6 +177,7 @@ impl Client {
         Ok(Client {
             inner: Arc::new(inner),
             timeout,
+            max_age: None,
             text_bytes: 0,
             calls_out: false,
             is_loading: false,
@@ -200,6 +204,40 @@ impl Client {
     /// ```
     pub fn within(&self, timeout: Duration) -> Client {
         Client { timeout, ..self.clone() }
+    }
+
+    /// The same client with a greatest age for its reads at [`Position::Recent`] and [`Position::AtLeast`], and for those of its
+    /// sessions. It shares the connections.
+    ///
+    /// Such a read sees every write that was acknowledged more than `max_age` before it began. If the api node cannot tell that, the read
+    /// waits and fails as one at [`Position::Latest`] does. An age of two round trips to the leader is enough for local answers.
+    ///
+    /// ```no_run
+    /// use beam_client::Position;
+    /// use std::time::Duration;
+    /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
+    /// let fresh = client.with_max_age(Duration::from_millis(200));
+    /// let result = fresh.query_all("ASK { <urn:alice> ?p ?o }", Position::Recent).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn with_max_age(&self, max_age: Duration) -> Client {
+        Client { max_age: Some(max_age), ..self.clone() }
+    }
+
+    /// The position that a request names for a read of this clone, and the option that allows an older version.
+    pub(crate) fn bounded(&self, position: Position) -> (Position, Option<Bounded>) {
+        match (position, self.max_age) {
+            (Position::Recent | Position::AtLeast(_), Some(max_age)) => {
+                (Position::Latest, Some(Bounded { position, max_age }))
+            }
+            _ => (position, None),
+        }
+    }
+
+    /// The same for a request that has no such option.
+    pub(crate) fn fresh_enough(&self, position: Position) -> Position {
+        self.bounded(position).0
     }
 
     /// The same client for the writes of one user. The [history](Client::history) names that user beside the client's certificate. It

@@ -10,8 +10,9 @@ use crate::report::UpdateReport;
 use crate::statement::Statement;
 use beam_wire::command::{AccessPath, Builder};
 use beam_wire::message::api::Effect;
-use beam_wire::message::condition::{ApiVersion, Condition, Receipt};
+use beam_wire::message::condition::{Condition, Receipt};
 use beam_wire::message::log::Place;
+use beam_wire::message::request::{VersionOptions, VersionRequest};
 use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term, TransactionId, Version};
 
@@ -25,7 +26,9 @@ impl Client {
     /// As [`Client::query`].
     pub async fn version_of(&self, position: Position) -> Result<Place, ClientError> {
         let client = self.for_one_call();
-        let place = match client.ask_any(&ApiVersion { position }).await {
+        let (named, bounded) = self.bounded(position);
+        let request = VersionRequest { position: named, options: VersionOptions { bounded } };
+        let place = match client.ask_any(&request).await {
             Err(ClientError::NodeTooOld { .. }) => {
                 Place::of(Box::pin(client.query("ASK {}", position)).await?.version())
             }

@@ -164,6 +164,7 @@ impl Client {
     }
 
     async fn ask_catalog(&self, position: Position, name: Option<&DatabaseName>) -> Result<Listed, ClientError> {
+        let position = self.fresh_enough(position);
         let list = self.ask_any(&ApiDatabases { position, name: name.cloned() }).await?;
         self.observe_read(position, list.version);
         Ok(list)

@@ -96,7 +96,7 @@ impl Client {
         subset: &Subset,
         limit: u32,
     ) -> Result<History, ClientError> {
-        self.ask_any(&ApiHistory { after, until, subset: subset.clone(), limit }).await
+        self.ask_any(&ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit }).await
     }
 
     /// As [`Client::history`], but all transactions of a [named load](crate::NamedLoad) are one row. For the next page, take
@@ -113,7 +113,7 @@ impl Client {
         subset: &Subset,
         limit: u32,
     ) -> Result<HistoryRows, ClientError> {
-        let history = ApiHistory { after, until, subset: subset.clone(), limit };
+        let history = ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
         let request = ApiHistoryRows { history, listed: listed.to_vec() };
         let History { transactions, more_until } = match self.ask_any(&request).await {
             Err(ClientError::NodeTooOld { .. }) => self.ask_any(&request.history).await?,

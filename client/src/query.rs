@@ -53,7 +53,14 @@ impl Client {
     /// As [`Client::query`]; [`ClientError::NodeTooOld`] if it has a scope or reads the union, and no api node supports that.
     pub async fn query_statement(&self, statement: &Statement, position: Position) -> Result<Answer, ClientError> {
         let client = self.for_text(&statement.sparql)?.for_one_call();
-        client.answer(Encoded::of(&statement.as_query(position)), position).await
+        client.answer(Encoded::of(&self.request_for(statement, position)), position).await
+    }
+
+    fn request_for(&self, statement: &Statement, position: Position) -> ApiEvaluate {
+        let (position, bounded) = self.bounded(position);
+        let mut request = statement.as_query(position);
+        request.options.bounded = bounded;
+        request
     }
 
     /// All triples of a graph, as a CONSTRUCT returns them, but of any number; none is the default graph. The timeout is for all of
@@ -62,6 +69,7 @@ impl Client {
     /// # Errors
     /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
     pub async fn graph(&self, graph: Option<&Term>, position: Position) -> Result<Answer, ClientError> {
+        let position = self.fresh_enough(position);
         self.answer(Encoded::of(&ApiGraph { graph: graph.cloned(), position }), position).await
     }
 
@@ -143,7 +151,7 @@ impl Client {
         analyze: bool,
     ) -> Result<QueryPlan, ClientError> {
         let client = self.for_text(&statement.sparql)?.for_one_call();
-        let ApiEvaluate { body, position, options } = statement.as_query(position);
+        let ApiEvaluate { body, position, options } = self.request_for(statement, position);
         client.for_one_request().ask_any(&ApiPlan { body, position, analyze, options }).await
     }
 

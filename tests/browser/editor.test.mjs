@@ -53,6 +53,19 @@ suite("the editor", () => {
     assert.equal(await tab.sees("#source"), `${PREFIX}ASK { ?s :capital`);
   });
 
+  story("reads with a greatest age, which a link keeps", "#/query", async (tab) => {
+    await tab.choose("#at", "bounded");
+    await tab.fill("#max-age", "soon");
+    await tab.fill("#source", 'SELECT ("fresh" AS ?x) {}');
+    await tab.click("#run");
+    await tab.sees(".problem", /max-age.*such as 500ms/);
+
+    await tab.fill("#max-age", "2s");
+    await tab.load(await copyLink(tab));
+    assert.equal(await tab.sees("#result td"), "fresh");
+    assert.deepEqual([await tab.sees("#at"), await tab.sees("#max-age")], ["bounded", "2s"]);
+  });
+
   story("shares a query by a link, and keeps the recent ones", "#/query", async (tab) => {
     await run(tab, 'SELECT ("earlier" AS ?x) {}');
     await tab.choose("#at", "recent");

@@ -45,6 +45,8 @@ listed! {
         AckBeforeQuorum,
         /// A reader of the latest version joins a question to the log that is already under way.
         ReadIndexReused,
+        /// A read with a greatest age takes an end of the log, however old that is.
+        AgeUnchecked,
         /// Views forget the id of a transaction after a few entries.
         IdForgotten,
         /// The entry right after a transaction's read index causes no conflict.

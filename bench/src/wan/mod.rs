@@ -50,6 +50,9 @@ pub struct Args {
     /// Calls in flight, of all datacenters together
     #[arg(long, value_delimiter = ',', default_values_t = [1, 256, 4096], value_name = "COUNT")]
     in_flight: Vec<usize>,
+    /// Writes a second that go on while calls are measured, from all datacenters in turn
+    #[arg(long, default_value_t = 0, value_name = "COUNT")]
+    writes: u32,
     /// How often each fault is repeated. The pauses are then medians
     #[arg(long, default_value_t = 1, value_name = "COUNT")]
     faults: usize,
@@ -237,7 +240,10 @@ async fn latencies(run: &mut Run, sites: &[Site], args: &Args, progress: &Progre
         for operation in Operation::ALL {
             progress.begin(format!("{}, {in_flight} in flight", operation.name()));
             let longer = if in_flight == 1 && operation.needs_quorum() { 4 } else { 1 };
-            let latencies = latency::measure(run, sites, operation, in_flight, time * longer).await?;
+            let latencies = tokio::select! { biased;
+                latencies = latency::measure(run, sites, operation, in_flight, time * longer) => latencies?,
+                error = latency::keep_writing(sites, args.writes) => return Err(error),
+            };
             run.latencies.extend(latencies);
             progress.end();
         }

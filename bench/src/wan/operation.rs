@@ -21,6 +21,9 @@ const SUBJECTS: usize = 10_000;
 /// The timeout of one call. Overloaded nodes refuse calls, which the client then repeats until this time.
 const PATIENCE: Duration = Duration::from_secs(10);
 
+/// The greatest age of [`Operation::Bounded`].
+const MAX_AGE: Duration = Duration::from_millis(200);
+
 /// A kind of call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -31,6 +34,7 @@ pub enum Operation {
     Update,
     Open,
     Latest,
+    Bounded,
     Recent,
     AtLeast,
     Join,
@@ -38,13 +42,14 @@ pub enum Operation {
 
 impl Operation {
     /// All, in the order of reports.
-    pub const ALL: [Operation; 9] = [
+    pub const ALL: [Operation; 10] = [
         Operation::Append,
         Operation::Write,
         Operation::Transaction,
         Operation::Update,
         Operation::Open,
         Operation::Latest,
+        Operation::Bounded,
         Operation::Recent,
         Operation::AtLeast,
         Operation::Join,
@@ -59,15 +64,16 @@ impl Operation {
             Operation::Update => "update with a WHERE",
             Operation::Open => "open transaction, 10 steps",
             Operation::Latest => "look up, Latest",
+            Operation::Bounded => "look up, max-age 200 ms",
             Operation::Recent => "look up, Recent",
             Operation::AtLeast => "look up, AtLeast",
             Operation::Join => "SPARQL join, Recent",
         }
     }
 
-    /// Whether it must reach a quorum of the log.
+    /// Whether it must wait for a quorum of the log.
     pub fn needs_quorum(self) -> bool {
-        !matches!(self, Operation::Recent | Operation::AtLeast | Operation::Join)
+        !matches!(self, Operation::Bounded | Operation::Recent | Operation::AtLeast | Operation::Join)
     }
 }
 
@@ -173,12 +179,6 @@ impl Site {
         transaction.commit().await?;
         Ok(())
     }
-
-    async fn query(&self, sparql: &str, position: Position) -> Result<()> {
-        let rows = self.client.query_all(sparql, position).await?.rows.len();
-        ensure!(rows == 1, "{rows} rows instead of 1");
-        Ok(())
-    }
 }
 
 /// Makes calls of one kind.
@@ -211,12 +211,19 @@ impl Caller {
             }
             Operation::Update => Ok(site.client.update(&site.update()).await.map(drop)?),
             Operation::Open => site.open_transaction().await,
-            Operation::Latest => site.query(&site.look_up(), Position::Latest).await,
-            Operation::Recent => site.query(&site.look_up(), Position::Recent).await,
-            Operation::AtLeast => site.query(&site.look_up(), Position::AtLeast(self.version)).await,
-            Operation::Join => site.query(&site.join(), Position::Recent).await,
+            Operation::Latest => one_row(&site.client, &site.look_up(), Position::Latest).await,
+            Operation::Bounded => one_row(&site.client.with_max_age(MAX_AGE), &site.look_up(), Position::Recent).await,
+            Operation::Recent => one_row(&site.client, &site.look_up(), Position::Recent).await,
+            Operation::AtLeast => one_row(&site.client, &site.look_up(), Position::AtLeast(self.version)).await,
+            Operation::Join => one_row(&site.client, &site.join(), Position::Recent).await,
         }
     }
+}
+
+async fn one_row(client: &Client, sparql: &str, position: Position) -> Result<()> {
+    let rows = client.query_all(sparql, position).await?.rows.len();
+    ensure!(rows == 1, "{rows} rows instead of 1");
+    Ok(())
 }
 
 fn iri(text: &str) -> Term {

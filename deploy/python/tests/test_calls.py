@@ -101,6 +101,15 @@ class Freshness(unittest.TestCase):
             self.assertEqual(proxy.seen[-1].headers["Beam-Session"], str(written))
         self.assertRaisesRegex(TypeError, "True or False", beam_rdf.connect, proxy.url, session=written)
 
+    def test_a_query_can_name_its_greatest_age(self) -> None:
+        written = database().update(f"INSERT DATA {{ <{new_iri()}> <urn:n> 1 }}").version
+        reader = beam_rdf.connect(database().url)
+        for max_age in (0, 1e-7, timedelta(microseconds=5)):
+            self.assertGreaterEqual(reader.query("ASK {}", max_age=max_age).version or (), written)
+        self.assertRaisesRegex(beam_rdf.BeamError, "only one of them", reader.query, "ASK {}", at=written, max_age=0.2)
+        for wrong in (-1, math.nan, "200ms"):
+            self.assertRaisesRegex(ValueError, "number of seconds", reader.query, "ASK {}", max_age=wrong)
+
     def test_only_a_session_depends_on_its_version(self) -> None:
         with beam_rdf.serve(program=BEAM, session=True) as session:
             plain = beam_rdf.connect(session.url)

@@ -106,6 +106,7 @@ pub struct ApiRole {
     inquiries: Limit,
     indexes: indexes::Announcer,
     _announcing: Task,
+    _asking_for_ends: Task,
     _sweeping: Task,
     _truncation: Task,
     _watching_space: [Task; 2],
@@ -181,6 +182,7 @@ impl ApiRole {
             _sweeping: env.tasks().serve("api.transactions", transactions.clone().sweep_regularly()),
             transactions,
             versions: versions.clone(),
+            _asking_for_ends: env.tasks().serve("api.ends", versions.clone().ask_for_ends()),
             backups: backups::BackupCalls::new(env, &log),
             status: status::Status {
                 env: env.clone(),

@@ -12,7 +12,6 @@ use beam_fanout::exposure::Origin;
 use beam_wire::env::Control;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiCommitted, ApiGraph, ApiLoad, ApiPlace, ApiStatus};
-use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::database::{ApiChangeDatabase, takes_database};
 use beam_wire::message::health::ApiHealth;
@@ -25,6 +24,7 @@ use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
 use beam_wire::message::repairs::ApiRepairs;
+use beam_wire::message::request::VersionRequest;
 use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };
@@ -177,7 +177,7 @@ impl ApiRole {
                 |request| request.position,
                 move |database, call| Box::pin(database.graphs.graph(call, deadline)),
             )),
-            Kind::ApiVersion => Box::pin(databases.serve::<ApiVersion>(
+            Kind::ApiVersion => Box::pin(databases.serve::<VersionRequest>(
                 call,
                 deadline,
                 |request| request.position,
@@ -185,7 +185,8 @@ impl ApiRole {
                     Box::pin(async move {
                         let versions = &database.queries.versions;
                         versions.recent(deadline).await?;
-                        let version = versions.resolve(call.request.position, deadline).await?;
+                        let VersionRequest { position, options } = &call.request;
+                        let version = versions.resolve_bounded(*position, options.bounded, deadline).await?;
                         database.sources.confirm(version, deadline).await?;
                         call.reply(&versions.in_this_log(Place::of(version)).await?).await
                     })

@@ -206,6 +206,9 @@ pub struct TokenLimits {
     pub memory_bytes: Option<NonZero<u64>>,
     /// The size of a body.
     pub body_bytes: Option<NonZero<u64>>,
+    /// The greatest age of what a request reads, unless it names an age or a version. Earlier releases refuse a file with this key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_age_ms: Option<NonZero<u32>>,
 }
 
 #[derive(Serialize, Deserialize)]

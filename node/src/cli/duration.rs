@@ -1,15 +1,11 @@
 //! Reads the value of every option that takes a length of time.
 
-use beam_wire::time::parse_duration;
+use beam_wire::time::parse_seconds_or_duration;
 use std::time::Duration;
 
 /// A duration such as `500ms`, `2m` or `1h30m`, or a plain number of seconds.
 pub fn parse(text: &str) -> Result<Duration, String> {
-    let parsed = match text.parse::<f64>() {
-        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
-        Err(_) => parse_duration(text).ok(),
-    };
-    parsed.ok_or_else(|| "write a duration such as 500ms, 90s, 2m or 1h, or a number of seconds".to_owned())
+    parse_seconds_or_duration(text).map_err(|error| error.to_string())
 }
 
 /// The seconds of `--timeout`. It takes any number, also `inf`, and its user brings that into range.

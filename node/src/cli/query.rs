@@ -7,7 +7,7 @@ use super::sparql::Visible;
 use super::sparql::bind::Bindings;
 use super::sparql::hint::{self, Caller};
 use super::{plan, runtime, sparql, table};
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Answer, Client, ErrorKind, QueryPlan, Row, Scope, Statement, Term};
 use beam_engine::{Request, Written};
 use beam_rdf::format::Format as TripleFormat;
@@ -17,7 +17,9 @@ use beam_rdf::write::RowFormat;
 use beam_wire::Position;
 use beam_wire::message::api::Shape;
 use beam_wire::time::When;
+use clap::builder::ArgPredicate;
 use std::io::Write;
+use std::time::Duration;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -25,7 +27,11 @@ pub struct Args {
     sparql: String,
     /// The version to read: latest (includes all committed writes), recent (fastest), or a past version as INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
+    #[arg(default_value_if("max_age", ArgPredicate::IsPresent, "recent"))]
     at: String,
+    /// Read a recent version that has every write older than this, such as 200ms
+    #[arg(long, value_name = "DURATION", value_parser = super::duration::parse)]
+    max_age: Option<Duration>,
     /// Output format: table for SELECT and ASK, ttl for CONSTRUCT and DESCRIBE by default. A table is printed when complete, other formats as rows arrive
     #[arg(long = "output", value_enum)]
     format: Option<Format>,
@@ -86,6 +92,14 @@ impl Format {
 const ROWS: usize = 1000;
 
 impl Args {
+    /// The parameter that names its position to a gateway. One of an earlier release ignores an age, and then reads the latest version.
+    fn position_parameter(&self) -> (&'static str, String) {
+        match self.max_age.filter(|_| self.at == "recent") {
+            Some(max_age) => ("max-age", max_age.as_secs_f64().to_string()),
+            None => ("at", self.at.clone()),
+        }
+    }
+
     /// Whether the text or the output needs the prefixes of the database.
     fn needs_prefixes(&self, text: &str) -> bool {
         matches!(self.format, None | Some(Format::Table | Format::Ttl)) || !Written::undeclared(text).is_empty()
@@ -93,12 +107,18 @@ impl Args {
 }
 
 pub fn run(args: Args, target: Option<Target>) -> Result<()> {
+    let has_choice = matches!(args.at.as_str(), "latest" | "recent");
+    ensure!(
+        has_choice || args.max_age.is_none(),
+        "--at names one version, which --max-age cannot change: give only one of them"
+    );
     let text = sparql::read(&args.sparql)?;
     if let Some(target) = target {
         return target
             .run(args.connection.cluster.limit(), async |gateway| through_gateway(&args, &text, gateway).await);
     }
     runtime()?.block_on(args.connection.with_client(async |client| {
+        let client = &args.max_age.map_or_else(|| client.clone(), |max_age| client.with_max_age(max_age));
         let position = position_of(&args.at, client).await?;
         // The author knows the prefixes of today. A load stores its own after its facts.
         let of_prefixes = if let Position::Exact(version) = position { Position::AtLeast(version) } else { position };
@@ -131,8 +151,10 @@ pub fn run(args: Args, target: Option<Target>) -> Result<()> {
 
 async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<()> {
     let when: When = args.at.parse().context("--at")?;
+    let (name, position) = args.position_parameter();
+    let of_prefixes = if matches!(when, When::Latest | When::Recent) { position.as_str() } else { "recent" };
     let known = match args.needs_prefixes(text) {
-        true => gateway.known_prefixes(if when == When::Latest { "latest" } else { "recent" }).await?,
+        true => gateway.known_prefixes((name, of_prefixes)).await?,
         false => Prefixes::common(),
     };
     let written = args.bindings.written(text, Request::Query, &known)?;
@@ -143,14 +165,14 @@ async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<(
     args.bindings.check(gateway).await?;
     if args.explain || args.analyze {
         check_plan_format(args.format)?;
-        let parameters = [("at", args.at.as_str()), ("analyze", &args.analyze.to_string())];
+        let parameters = [(name, position.as_str()), ("analyze", &args.analyze.to_string())];
         let url = args.bindings.in_url(gateway.url_to_read("api/plan", args.visible, &parameters))?;
         let request = gateway.query(url, written.complete());
         return write_plan(&remote::plan(gateway, request).await?, args.analyze, args.format, written.prefixes());
     }
 
     let url =
-        args.bindings.in_url(gateway.url_to_read("sparql", args.visible, &[("at", &args.at), ("notice", "true")]))?;
+        args.bindings.in_url(gateway.url_to_read("sparql", args.visible, &[(name, &position), ("notice", "true")]))?;
     let response = gateway.read(gateway.query_for_result(url, written.complete())).await?;
     let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
     if let Some((version, time)) = header("beam-version").zip(header("beam-time")) {

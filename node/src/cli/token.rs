@@ -64,6 +64,9 @@ struct Create {
     /// It may use SERVICE and LOAD, with the URLs that topology.toml allows
     #[arg(long)]
     federate: bool,
+    /// Unless a request says otherwise, it reads a recent version that is at most this old, such as 200ms, instead of the latest
+    #[arg(long = "max-age", value_name = "DURATION", value_parser = milliseconds)]
+    max_age_ms: Option<NonZero<u32>>,
     #[command(flatten)]
     report: Report,
     #[command(flatten, next_help_heading = "Instead of a secret")]
@@ -108,6 +111,7 @@ fn create(file: &Path, args: Create) -> Result<()> {
         mut read,
         write,
         federate,
+        max_age_ms,
         report,
         holder,
         limits,
@@ -136,7 +140,7 @@ fn create(file: &Path, args: Create) -> Result<()> {
     let admits_all_users = matches!(&credential, Credential::Issuer(issuer) if issuer.claims.is_empty());
     let admits_all_clients = matches!(&credential, Credential::Issuer(issuer) if issuer.audience == "account");
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
-    let limits = TokenLimits { queries, timeout_ms, transfer_timeout_ms, memory_bytes, body_bytes };
+    let limits = TokenLimits { queries, timeout_ms, transfer_timeout_ms, memory_bytes, body_bytes, max_age_ms };
     let token = Token { name: name.clone(), credential, role, databases, read, write, federate, monitor, limits };
     tokens::change(file, |tokens| {
         if let Some(Token { name, .. }) =
@@ -212,6 +216,7 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
         "TRANSFER",
         "FEDERATE",
         "DATABASES",
+        "MAX-AGE",
     ]);
     for token @ Token { name, credential, role, read, write, federate, monitor, limits, .. } in tokens {
         let writes = if *role == ClientRole::Reader { "none".into() } else { listed(write.as_ref().or(read.as_ref())) };
@@ -225,6 +230,7 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
             limits.transfer_timeout_ms.map(time),
             federate.then(|| "yes".into()),
             (!monitor).then(|| databases::describe(&token.grant())),
+            limits.max_age_ms.map(time),
         ];
         let role = if *monitor { "monitor".into() } else { role.to_string() };
         let rights = [name.to_string(), holder::describe(credential), role, listed(read.as_ref()), writes];

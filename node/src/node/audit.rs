@@ -5,13 +5,13 @@ use beam_control::telemetry::audit::{Audit, Line};
 use beam_control::telemetry::calls::{CANCELLED, OK};
 use beam_wire::message::Call;
 use beam_wire::message::api::{ApiCommitted, ApiGraph};
-use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::database::{ApiChangeDatabase, DatabaseChange, DatabaseKey};
 use beam_wire::message::history::{ApiHistory, ApiPast};
 use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep};
 use beam_wire::message::options::ApiAddPrefixes;
+use beam_wire::message::request::VersionRequest;
 use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };
@@ -101,7 +101,7 @@ fn describe(line: &Line, call: &Incoming) {
         in_database::<ApiGraph>(line, call);
         in_database::<WatchRequest>(line, call);
         in_database::<ApiAddPrefixes>(line, call);
-        in_database::<ApiVersion>(line, call);
+        in_database::<VersionRequest>(line, call);
         in_database::<ApiPast>(line, call);
         in_database::<ApiHistory>(line, call);
         in_database::<ApiHistoryRows>(line, call);

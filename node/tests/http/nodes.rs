@@ -45,6 +45,42 @@ fn a_node_is_live_without_a_quorum_and_ready_once_it_has_caught_up() {
     becomes(200, || status(&view));
 }
 
+#[test]
+fn without_a_quorum_a_read_works_only_within_its_greatest_age() {
+    let home = home_with_host_names();
+    let (strict, patient) = (home.token("strict --max-age 1ms"), home.token("patient --max-age 1h"));
+    let start = |name: &str| {
+        Server::start(&mut home.command(&format!("node --name {name} --data {name} --metrics 127.0.0.1:0")))
+    };
+    let (_first, second, view) = (start("log-va"), start("log-or"), start("view-va"));
+    becomes(200, || view.get("/health").reply().status);
+    home.run("update INSERT{<urn:s><urn:p>1}WHERE{}").unwrap();
+
+    let gateway = home.gateway("--tokens tokens.json");
+    let get = |token: &str, more: &str| {
+        gateway.get(&format!("/sparql?query=ASK{{?s ?p 1}}&timeout=1&{more}")).bearer_auth(token)
+    };
+    assert!(get(&strict, "").expect(200).text().contains("true"));
+    get(&strict, "max-age=soon").refused(400, "such as 500ms");
+    get(&strict, "at=1.1&max-age=1s").refused(400, "only one of them");
+    assert!(home.run("query --at 1.1 --max-age 1s ASK{}").unwrap_err().contains("only one of them"));
+
+    drop(second);
+    for (token, more) in
+        [(&patient, ""), (&patient, "at=recent"), (&strict, "max-age=1h"), (&strict, "at=recent&max-age=3600")]
+    {
+        get(token, more).expect(200);
+    }
+    for (token, more) in [(&strict, ""), (&strict, "at=recent"), (&patient, "max-age=0"), (&patient, "at=latest")] {
+        get(token, more).expect(503);
+    }
+    gateway.get("/store?default&max-age=1h").bearer_auth(&strict).expect(200);
+    for way in [String::new(), format!("--url http://{} --token {strict}", gateway.address())] {
+        let ask = |age: &str| home.run(format!("query --timeout 1 --max-age {age} ASK{{}} {way}").trim());
+        assert_eq!((ask("1h").as_deref(), ask("1ms").is_ok()), (Ok("true"), false), "{way}");
+    }
+}
+
 /// Two voters and a view, all at `localhost`, in a file as Windows PowerShell saves it.
 fn home_with_host_names() -> Home {
     let nodes = TopologyBuilder::new(&["va", "or"]).everywhere("log", &[Role::Log]);

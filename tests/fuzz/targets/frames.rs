@@ -152,7 +152,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ViewScan => call::<query::ViewScan>,
         Kind::ViewTraverse => call::<query::ViewTraverse>,
         Kind::NodeKinds => call::<node::NodeKinds>,
-        Kind::ApiVersion => call::<beam_wire::message::condition::ApiVersion>,
+        Kind::ApiVersion => call::<request::VersionRequest>,
         Kind::ApiQueryWith => call::<beam_wire::message::options::ApiQueryWith>,
         Kind::ApiExplainWith => call::<beam_wire::message::options::ApiExplainWith>,
         Kind::ApiUpdateWith => call::<beam_wire::message::options::ApiUpdateWith>,

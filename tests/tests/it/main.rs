@@ -23,6 +23,7 @@ mod history;
 mod hosts;
 mod log;
 mod log_outage;
+mod max_age;
 mod open;
 mod overload;
 mod past;

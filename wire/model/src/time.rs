@@ -62,6 +62,18 @@ pub fn parse_duration(text: &str) -> Result<Duration, TimeError> {
         .map_err(|_| TimeError(format!("{text:?} is no duration such as 90s, 10m, 24h or 7d")))
 }
 
+/// As [`parse_duration`], or a plain number of seconds.
+///
+/// # Errors
+/// If it is neither.
+pub fn parse_seconds_or_duration(text: &str) -> Result<Duration, TimeError> {
+    let parsed = match text.parse::<f64>() {
+        Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
+        Err(_) => parse_duration(text).ok(),
+    };
+    parsed.ok_or_else(|| TimeError("write a duration such as 500ms, 90s, 2m or 1h, or a number of seconds".to_owned()))
+}
+
 /// A duration as [`parse_duration`] reads it.
 pub fn display_duration(duration: Duration) -> impl fmt::Display {
     humantime::format_duration(duration)

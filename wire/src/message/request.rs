@@ -17,10 +17,12 @@ use crate::settings::Isolation;
 use crate::{LogIndex, Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 calls_with_options! {
     ApiEvaluate: ApiEvaluate + QueryOptions -> QueryReply;
     ApiPlan: ApiPlan + QueryOptions -> QueryPlan;
+    ApiVersion: VersionRequest + VersionOptions -> Place;
     ApiModify: ApiModify + UpdateOptions -> UpdateReply;
     ApiStep: ApiStep + UpdateOptions, items EditsPiece -> StepReply;
     ApiTransact: TransactRequest + TransactOptions -> TransactReply;
@@ -125,7 +127,36 @@ options! {
         /// For a view: the text is an update that has one operation with a WHERE. The result has the rows that its templates need,
         /// and their [read set](ResultChunk::Reads).
         11 required solves_update: bool,
+        /// What will do instead of the latest version.
+        12 ignorable bounded: Option<Bounded>,
     }
+}
+
+/// A position with a greatest age. It goes with a request for [`Position::Latest`], so a node that ignores it still misses no write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Bounded {
+    /// [`Position::Recent`] or [`Position::AtLeast`].
+    pub position: Position,
+    /// The version includes every write that was acknowledged more than this long before the request arrived.
+    pub max_age: Duration,
+}
+
+options! {
+    /// The options of a question for a version.
+    pub struct VersionOptions {
+        /// What will do instead of the latest version.
+        1 ignorable bounded: Option<Bounded>,
+    }
+}
+
+/// [`ApiVersion`](super::condition::ApiVersion) with options.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VersionRequest {
+    /// The position.
+    pub position: Position,
+    /// Its options.
+    #[serde(skip)]
+    pub options: VersionOptions,
 }
 
 /// Runs a query. The first reply is a head; rows or triples follow, then a summary.

@@ -64,7 +64,7 @@ pub(crate) fn to_supported(mut request: Encoded, peer: &Support) -> Result<Trans
 /// Whether the calls of version 0.1.0 can express an option, or do without it, as without notices.
 fn has_released_field(kind: Kind, tag: u16) -> bool {
     match kind {
-        Kind::ApiEvaluate | Kind::ApiPlan | Kind::ViewEvaluate => tag <= 7 || tag == 10,
+        Kind::ApiEvaluate | Kind::ApiPlan | Kind::ViewEvaluate => tag <= 7 || tag == 10 || tag == 12,
         Kind::ApiModify => tag <= 10 || tag == 15,
         _ => tag != DATABASE_TAG,
     }
@@ -162,6 +162,7 @@ fn query_with(ApiEvaluate { body, position, options }: ApiEvaluate) -> Result<Ap
         open: _,
         notices: _,
         solves_update: _,
+        bounded: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let options = RequestOptions { union_default_graph, protects_settings: false, tenant, federates, infer, purpose };
@@ -181,6 +182,7 @@ fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvalua
         open: _,
         notices: _,
         solves_update: _,
+        bounded: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let query = ViewQuery { at, sparql, base_iri, scope, wanted, repeatable };

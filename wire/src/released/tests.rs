@@ -6,10 +6,12 @@ use crate::message::kind::{Server, about};
 use crate::message::log::{LogAppend, LogAppendMarked, LogFollow, LogRead, Place};
 use crate::message::ownership::{ApiBackupDetails, LogBackupDetails, LogBackupUpdate};
 use crate::message::query::{Traversal, Wanted};
+use crate::message::request::Bounded;
 use crate::message::request::*;
 use crate::message::scope::Scope;
 use crate::message::support::Support;
 use crate::{Code, Epoch, LogIndex, Position, Range, Term, TermId, TransactionId, Version};
+use std::time::Duration;
 
 const AT: Version = Version { epoch: Epoch(1), index: LogIndex(7) };
 
@@ -150,6 +152,19 @@ fn replies_are_translated_at_both_ends() {
         assert_eq!(on_wire, [released]);
         let received = sent.replies.unwrap()(&on_wire[0]).unwrap();
         assert_eq!(received, [codec::encode(&UpdateReply { outcome, effect, kept_in: None })]);
+    }
+}
+
+#[test]
+fn a_release_reads_the_latest_version_instead_of_a_bounded_one() {
+    let bounded = Some(Bounded { position: Position::Recent, max_age: Duration::from_millis(200) });
+    let request = |bounded| {
+        let options = QueryOptions { bounded, ..Default::default() };
+        Encoded::of(&ApiEvaluate { body: ask(), position: Position::Latest, options })
+    };
+    for format in 1..=3 {
+        let sent = |bounded| to_supported(request(bounded), &Support::of_released(format)).unwrap().request;
+        assert_eq!(sent(bounded), sent(None));
     }
 }
 

@@ -14,6 +14,7 @@ use beam_wire::message::support::Support;
 use beam_wire::message::tagged::Encoded;
 use beam_wire::{Position, Range, Term, TermId, TransactionId};
 use std::fmt::Debug;
+use std::time::Duration;
 
 pub fn add(samples: &mut Samples) {
     let at = version();
@@ -41,6 +42,9 @@ pub fn add(samples: &mut Samples) {
         samples,
         ViewEvaluate { body: body(), at, wanted: Wanted::Plan, repeatable: true, options: options.clone() },
     );
+    let bounded = Bounded { position: Position::AtLeast(at), max_age: Duration::from_millis(200) };
+    samples.add("one", bounded);
+    request(samples, VersionRequest { position: Position::Latest, options: VersionOptions { bounded: Some(bounded) } });
     let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };
     let solving = ViewEvaluate { body: body(), at, wanted: Wanted::Result, repeatable: false, options: solving };
     samples.text("ViewEvaluate", "update", hex(&Encoded::of(&solving).bytes()));

@@ -9,6 +9,7 @@ import re
 import uuid
 from collections.abc import Callable, Generator, Hashable, Mapping
 from dataclasses import dataclass, field
+from datetime import timedelta
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import (
@@ -111,6 +112,7 @@ class Client:
         bindings: Bindings | None = None,
         at: At | None = None,
         *,
+        max_age: float | timedelta | None = None,
         timeout: float | None = None,
         parameters: Parameters | None = None,
     ) -> Result:
@@ -118,11 +120,13 @@ class Client:
 
         `bindings` gives a value or a list of values to each of some variables, or is a data frame with a column for each.
         `at` is a version, a time, a `timedelta` for that long ago, "latest" or "recent".
+        With `max_age`, in seconds or as a `timedelta`, it reads a recent version that has every write older than that.
         `parameters` are further ones of HTTP, such as `{"infer": True}`.
 
         Raises IncompleteResultError if the result is cut off.
         """
-        return self._query(Statement.of("query", text, bindings), at, timeout, parameters, _result.read)
+        position = _statement.position_fields(at, max_age)
+        return self._query(Statement.of("query", text, bindings), position, timeout, parameters, _result.read)
 
     def stream(
         self,
@@ -130,6 +134,7 @@ class Client:
         bindings: Bindings | None = None,
         at: At | None = None,
         *,
+        max_age: float | timedelta | None = None,
         timeout: float | None = None,
         parameters: Parameters | None = None,
     ) -> Generator[Row, None, None]:
@@ -138,17 +143,17 @@ class Client:
         If the result is cut off, the loop raises IncompleteResultError after the rows that have arrived.
         """
         statement = Statement.of("query", text, bindings)
-        return _result.stream(self._query(statement, at, timeout, parameters, lambda response: response))
+        position = _statement.position_fields(at, max_age)
+        return _result.stream(self._query(statement, position, timeout, parameters, lambda response: response))
 
     def _query(
         self,
         statement: Statement,
-        at: At | None,
+        position: dict[str, str],
         timeout: float | None,
         parameters: Parameters | None,
         read: Callable[[Response], T],
     ) -> T:
-        position = {} if at is None else {"at": _statement.at_text(at)}
         options = Options.of({**(parameters or {}), **position}, timeout, self._timeout)
         request = Request(
             Kind.READ,

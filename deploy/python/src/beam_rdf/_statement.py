@@ -122,6 +122,18 @@ def checked_timeout(seconds: float | None) -> float | None:
     return float(seconds)
 
 
+def position_fields(at: At | None, max_age: float | timedelta | None) -> dict[str, str]:
+    """The parameters that say which version a query reads."""
+    fields = {} if at is None else {"at": at_text(at)}
+    if max_age is None:
+        return fields
+
+    seconds = max_age.total_seconds() if isinstance(max_age, timedelta) else max_age
+    if not isinstance(seconds, (int, float)) or not 0 <= seconds < math.inf:
+        raise ValueError(f"`max_age` is a number of seconds or a timedelta, and not negative: not {max_age!r}")
+    return {**fields, "max-age": repr(float(seconds))}
+
+
 def at_text(at: At) -> str:
     """A version or a time, as the gateway reads it."""
     if isinstance(at, datetime):

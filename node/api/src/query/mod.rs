@@ -185,6 +185,7 @@ impl Queries {
                     "only a view returns the rows of an update: send a SELECT",
                 ));
             }
+            let bounded = options.bounded.take();
             let reads = options.in_transaction || open.is_some();
             let mut limits = self.sources.limits_of(&options.scope, options.tenant.as_ref(), exposure, deadline)?;
             limits.resources.unusable = (options.notices && !is_whole).then(UnusableValues::default);
@@ -200,7 +201,7 @@ impl Queries {
             let at = match open {
                 Some(open) => open.at,
                 None if reads => self.versions.resolve_snapshot(position, deadline).await?,
-                None => self.versions.resolve(position, deadline).await?,
+                None => self.versions.resolve_bounded(position, bounded, deadline).await?,
             };
             let mut admitted = self.versions.admit_for(at, options.tenant.as_ref(), deadline).await?;
             exposure.set_evaluating(true);

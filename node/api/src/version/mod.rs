@@ -1,14 +1,17 @@
 //! Which version a call reads, and whether the views keep up with the log.
 //!
 //! [`resolve`] turns a [`Position`](beam_wire::Position) into a version. For `Latest` it asks the log where it ends ([`latest`]); for all
-//! else it uses what the views report ([`beam_fanout::position`], [`progress`]). [`wait`] lets queries wait for views that are about to apply their
+//! else it uses what the views report ([`beam_fanout::position`], [`progress`]), and [`max_age`] bounds how old that may be.
+//! [`wait`] lets queries wait for views that are about to apply their
 //! version, and [`pressure`] slows or refuses writes when the views fall behind ([`lag`]). After a recovery or a restore, [`epoch`]
 //! translates older versions.
 
+mod ends;
 mod epoch;
 mod identity;
 mod lag;
 mod latest;
+mod max_age;
 mod pressure;
 mod progress;
 pub(super) mod resolve;
@@ -19,9 +22,11 @@ use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
 use beam_wire::Name;
 use beam_wire::env::Env;
+use ends::Ends;
 use latest::Latest;
 use progress::Progress;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// What this node knows of the versions in the log and in the views.
@@ -32,6 +37,9 @@ pub(crate) struct Versions {
     views: RemoteViews,
     admission: Arc<Admission>,
     latest: Latest,
+    ends: Mutex<Ends>,
+    /// Signals that a read wants a shorter age than those before it.
+    ends_are_wanted: Notify,
     pub progress: Progress,
     started: Instant,
 }
@@ -44,7 +52,18 @@ impl Versions {
             let (log, deadline) = (asked.clone(), clock.now() + resolve::TAIL_TIMEOUT);
             Box::pin(async move { log.tail(true, deadline).await })
         });
-        let progress = Progress::default();
-        Versions { env: env.clone(), datacenter, log, views, admission, latest, progress, started: env.now() }
+        let (ends, ends_are_wanted, progress) = Default::default();
+        Versions {
+            env: env.clone(),
+            datacenter,
+            log,
+            views,
+            admission,
+            latest,
+            ends,
+            ends_are_wanted,
+            progress,
+            started: env.now(),
+        }
     }
 }

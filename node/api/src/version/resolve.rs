@@ -96,10 +96,11 @@ impl Versions {
     /// A version that includes everything that was acknowledged before.
     pub(crate) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
         self.check_views()?;
-        let asked_at = self.uptime();
+        let asked = self.moment();
         let tail = self.latest.version(reason_by(self.env.now(), deadline)).await?;
         self.check_epoch(tail)?;
-        self.progress.log_ends_at(tail, asked_at);
+        self.progress.log_ends_at(tail, asked.uptime);
+        self.ends().add(asked, tail);
         self.saw_in_log(tail);
         Ok(tail)
     }

@@ -57,6 +57,8 @@ pub struct Caller {
     pub federate: bool,
     pub monitor: bool,
     pub limits: Limits,
+    /// The greatest age of what its requests read by default; none for the latest version.
+    pub max_age: Option<Duration>,
     pub account: Arc<Account>,
 }
 
@@ -83,6 +85,7 @@ impl Caller {
             federate: true,
             monitor: false,
             limits,
+            max_age: None,
             account: Arc::default(),
         }
     }
@@ -111,6 +114,7 @@ impl Caller {
             federate,
             monitor,
             limits,
+            max_age: own.max_age_ms.map(duration),
             account,
         }
     }

@@ -8,11 +8,12 @@ use crate::pipeline::creation;
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::known::{Origin, State};
 use crate::rights::Right;
-use beam_wire::time::When;
+use beam_wire::time::{When, parse_seconds_or_duration};
 use beam_wire::{Position, Timestamp, Version};
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, ETAG, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
 
 const AT: HeaderName = HeaderName::from_static("beam-at");
 const SESSION: HeaderName = HeaderName::from_static("beam-session");
@@ -129,9 +130,18 @@ impl Reading {
             check_past(exchange, when).await?;
         }
         let time = when.and_then(|when| when.time(exchange.cluster.now()));
+        let max_age = max_age(exchange, when)?;
         let position = match (time.map(When::Time).or(when), session.0) {
             (None | Some(When::Recent), Some(seen)) => Position::AtLeast(seen),
+            (None, None) if max_age.is_some() => Position::Recent,
             (when, _) => exchange.client()?.position_of(when.unwrap_or(When::Latest)).await?,
+        };
+        let position = match max_age {
+            Some(max_age) => {
+                let fresh = exchange.known.resolve(&exchange.client()?.with_max_age(max_age), position).await?;
+                Position::AtLeast(fresh.version)
+            }
+            None => position,
         };
         if let Position::Exact(version) = position {
             creation::check(exchange, creation::first_readable(exchange).await?, version)?;
@@ -197,6 +207,19 @@ impl Reading {
     fn tag(&self, version: Version) -> Tag {
         let state = State { version, origin: self.origin };
         Tag { state, resource: self.resource, variant: self.variant.unwrap_or_default() }
+    }
+}
+
+/// The greatest age that a request names, or else its token. None if the version that it names leaves no choice.
+fn max_age(exchange: &Exchange<'_>, when: Option<When>) -> Result<Option<Duration>, Problem> {
+    let parse = |text| parse_seconds_or_duration(text).map_err(|error| Problem::invalid(format!("`max-age`: {error}")));
+    let named = exchange.parameters.one("max-age")?.map(parse).transpose()?;
+    match when {
+        None | Some(When::Recent) => Ok(named.or(exchange.caller.max_age)),
+        Some(past) if past != When::Latest && named.is_some() => {
+            Err(Problem::invalid("`at` names one version, which `max-age` cannot change: send only one of them"))
+        }
+        Some(_) => Ok(None),
     }
 }
 

@@ -19,7 +19,9 @@ const SKIP_UNUSABLE: &str = "skip-unusable-shapes";
 /// Answers with the report, whether the data conforms or not.
 pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let of_fuseki: &[&str] = if exchange.is_for_fuseki() { &["default", "target"] } else { &[] };
-    exchange.parameters.only(&[&["graph", "at", "timeout", "format", "output", SKIP_UNUSABLE], of_fuseki].concat())?;
+    exchange
+        .parameters
+        .only(&[&["graph", "at", "max-age", "timeout", "format", "output", SKIP_UNUSABLE], of_fuseki].concat())?;
     negotiate::triples(exchange)?;
     let target = exchange.parameters.one("target")?.map(|iri| check_iri(iri).map(|_| Term::Iri(iri.to_owned())));
     let target = target.transpose().map_err(|reason| Problem::invalid(format!("`target`: {reason}")))?;

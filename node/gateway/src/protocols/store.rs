@@ -32,7 +32,7 @@ use serde_json::json;
 const ALL_QUADS: &str = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
 
 /// The parameters of a request for the whole database. With a misspelt `graph`, a PUT would replace all graphs.
-const DATASET_PARAMETERS: [&str; 4] = ["at", "timeout", "output", "file"];
+const DATASET_PARAMETERS: [&str; 5] = ["at", "max-age", "timeout", "output", "file"];
 
 /// What a URL names.
 enum Target {

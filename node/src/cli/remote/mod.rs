@@ -54,6 +54,7 @@ const SUPPORTED: &[&str] = &[
     "infer",
     "json",
     "log-format",
+    "max-age",
     "name",
     "odd-terms",
     "output",

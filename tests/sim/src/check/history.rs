@@ -47,6 +47,7 @@ pub struct Read {
     pub call: Call,
     pub query: Query,
     pub position: Position,
+    pub max_age: Option<Duration>,
     /// What its session has seen before.
     pub includes: Vec<Version>,
     pub version: Version,
@@ -103,6 +104,7 @@ pub fn check(history: &History, recorder: &Recorder) -> Result<(), Violation> {
     logs.epochs().for_each(|epoch| check.replay(epoch));
     check.writes();
     check.positions();
+    check.ages();
     check.watches();
     check.past();
     check.databases();
@@ -333,6 +335,26 @@ impl Check<'_> {
         for milestone in &self.history.milestones {
             if self.replay_with(milestone.version).is_some_and(|replay| milestone.is_reached(replay)) {
                 self.recorder.count(milestone.seen);
+            }
+        }
+    }
+
+    /// Within an epoch, a query with a greatest age has each write that was acknowledged longer than that before it began.
+    fn ages(&mut self) {
+        for Read { call, max_age, version, .. } in &self.history.reads {
+            let Some(max_age) = *max_age else { continue };
+            let is_missed = |write: &&Write| match write.outcome {
+                Outcome::Committed(own) | Outcome::CommittedBy(own) => {
+                    own.epoch == version.epoch && own > *version && write.call.ended + max_age < call.began
+                }
+                Outcome::Failed(_) | Outcome::Unknown => false,
+            };
+            if let Some(write) = self.history.writes.values().find(is_missed) {
+                let age = call.began - write.call.ended;
+                let text = format!(
+                    "a query not older than {max_age:?} is answered at {version}, without a write of {age:?} before"
+                );
+                self.found.push(call.violates(Checker::Positions, text));
             }
         }
     }

@@ -33,7 +33,7 @@ async fn steps(worker: &Worker<'_>, limit: Duration, sparql: &str) -> Result<Tra
         let query = Query::Register(0);
         let (call, result) = worker.call(STEP, limit, transaction.query(&query.sparql())).await;
         let QueryResult { version, rows, .. } = result?;
-        let read = Read { call, query, position: Position::Latest, includes: Vec::new(), version, rows };
+        let read = Read { call, query, position: Position::Latest, max_age: None, includes: Vec::new(), version, rows };
         worker.site.history.borrow_mut().add_read(read);
     }
     worker.call(STEP, limit, transaction.update(sparql)).await.1?;

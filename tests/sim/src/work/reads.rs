@@ -30,11 +30,16 @@ pub(super) async fn query(worker: &Worker<'_>) -> bool {
     if let Position::Exact(version) = position {
         worker.depends_on(version);
     }
+    let is_bounded = matches!(position, Position::Recent | Position::AtLeast(_)) && chance.one_in(2);
+    let max_age = is_bounded.then(|| chance.ms(10..=1000));
+
     let (query, client) = (Query::draw(chance), worker.client.within(limit));
-    let answered =
-        record(worker, limit, &query, position, Vec::new(), client.query_all(&query.sparql(), position)).await;
+    let client = max_age.map_or(client.clone(), |max_age| client.with_max_age(max_age));
+    let wanted = Wanted { max_age, ..Wanted::at(position) };
+    let answered = record(worker, limit, &query, wanted, client.query_all(&query.sparql(), position)).await;
     let Ok(version) = answered else { return false };
     match position {
+        _ if is_bounded => worker.site.recorder.count(Seen::AnsweredWithinAge),
         Position::Recent => worker.site.recorder.count(Seen::AnsweredRecent),
         Position::AtLeast(_) => worker.site.recorder.count(Seen::AnsweredAtLeast),
         Position::Exact(_) if Some(version) < newest => worker.site.recorder.count(Seen::AnsweredInThePast),
@@ -49,7 +54,7 @@ pub(super) async fn relay(worker: &Worker<'_>) -> bool {
     let read = async || {
         let (query, client) = (Query::Register(0), client.within(limit));
         let sparql = query.sparql();
-        record(worker, limit, &query, Position::Latest, Vec::new(), client.query_all(&sparql, Position::Latest)).await
+        record(worker, limit, &query, Wanted::at(Position::Latest), client.query_all(&sparql, Position::Latest)).await
     };
     let write_and_read = async { writes::write_once(worker, limit).await.is_ok() && read().await.is_ok() };
     tokio::join!(biased; read(), write_and_read).1
@@ -57,22 +62,35 @@ pub(super) async fn relay(worker: &Worker<'_>) -> bool {
 
 pub async fn read_latest(worker: &Worker<'_>, query: Query, limit: Duration) -> Result<Version, ClientError> {
     let client = worker.client.within(limit);
-    record(worker, limit, &query, Position::Latest, Vec::new(), client.query_all(&query.sparql(), Position::Latest))
+    record(worker, limit, &query, Wanted::at(Position::Latest), client.query_all(&query.sparql(), Position::Latest))
         .await
 }
 
-/// `includes` has the versions that the answer must include, besides that of its position.
+/// What the version of an answer must satisfy.
+struct Wanted {
+    position: Position,
+    max_age: Option<Duration>,
+    /// The versions that it must include, besides that of its position.
+    includes: Vec<Version>,
+}
+
+impl Wanted {
+    fn at(position: Position) -> Wanted {
+        Wanted { position, max_age: None, includes: Vec::new() }
+    }
+}
+
 async fn record(
     worker: &Worker<'_>,
     limit: Duration,
     query: &Query,
-    position: Position,
-    includes: Vec<Version>,
+    Wanted { position, max_age, includes }: Wanted,
     asking: impl Future<Output = Result<QueryResult, ClientError>>,
 ) -> Result<Version, ClientError> {
     let (call, result) = worker.call("a query", limit, asking).await;
     let QueryResult { version, rows, .. } = result?;
-    worker.site.history.borrow_mut().add_read(Read { call, query: query.clone(), position, includes, version, rows });
+    let read = Read { call, query: query.clone(), position, max_age, includes, version, rows };
+    worker.site.history.borrow_mut().add_read(read);
     Ok(version)
 }
 
@@ -94,7 +112,8 @@ pub(super) async fn in_sessions(worker: &mut Worker<'_>) {
             seen.extend(writes::in_session(worker, &session, limit).await.ok());
         }
         let query = Query::draw(&worker.chance);
-        match record(worker, limit, &query, Position::Recent, seen.clone(), session.query_all(&query.sparql())).await {
+        let wanted = Wanted { includes: seen.clone(), ..Wanted::at(Position::Recent) };
+        match record(worker, limit, &query, wanted, session.query_all(&query.sparql())).await {
             Ok(version) => {
                 site.recorder.count(Job::Session);
                 seen.push(version);

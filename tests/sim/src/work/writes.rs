@@ -105,7 +105,7 @@ async fn record_as_latest(
     reading: impl Future<Output = Result<(Version, Vec<Row>), ClientError>>,
 ) -> bool {
     let (call, Ok((version, rows))) = worker.call(what, limit, reading).await else { return false };
-    let read = Read { call, query, position: Position::Latest, includes: Vec::new(), version, rows };
+    let read = Read { call, query, position: Position::Latest, max_age: None, includes: Vec::new(), version, rows };
     worker.site.history.borrow_mut().add_read(read);
     true
 }
@@ -175,7 +175,8 @@ async fn attempt(worker: &Worker<'_>, tx: Transaction, number: u64, change: &Cha
         let (query, began) = (Query::Register(register), worker.site.recorder.now());
         let QueryResult { version, rows, .. } = tx.query(&query.sparql()).await?;
         read.extend(rows.iter().flatten().flatten().map(|term| value(register, term.clone())));
-        let answer = Read { call: worker.ended(began), query, position, includes: Vec::new(), version, rows };
+        let answer =
+            Read { call: worker.ended(began), query, position, max_age: None, includes: Vec::new(), version, rows };
         worker.site.history.borrow_mut().add_read(answer);
         position = Position::Exact(version);
     }

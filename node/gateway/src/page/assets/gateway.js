@@ -3,6 +3,7 @@
 import { databasePath } from "./address.js";
 import { Problem } from "./problem.js";
 import { isRenewalDue } from "./login.js";
+import { positionParameters } from "./routes.js";
 import { askForToken, renewToken, token } from "./token.js";
 
 /**
@@ -82,7 +83,8 @@ export async function query(text, options) {
 /** @type {(text: string, options: Options) => Promise<Response>} */
 export function queryResponse(text, options) {
   const { at = "latest", union, infer, accept = PARSED_FORMATS, format, timeoutS, notice, signal } = options;
-  const path = address("sparql", { at, "union-default-graph": union, infer, format, timeout: timeoutS, notice, dialect });
+  const parameters = { "union-default-graph": union, infer, format, timeout: timeoutS, notice, dialect };
+  const path = address("sparql", { ...positionParameters(at), ...parameters });
   return send(path, { method: "POST", headers: { "Content-Type": QUERY, Accept: accept }, body: text, signal });
 }
 
@@ -98,7 +100,7 @@ export async function currentVersion(signal) {
 
 /** @type {(request: Request, analyze: boolean, signal: AbortSignal) => Promise<{operators: any[]}>} */
 export async function plan({ text, at, union, infer }, analyze, signal) {
-  const path = address("api/plan", { at, "union-default-graph": union, infer, analyze });
+  const path = address("api/plan", { ...positionParameters(at), "union-default-graph": union, infer, analyze });
   return (await send(path, { method: "POST", headers: { "Content-Type": QUERY }, body: text, signal })).json();
 }
 

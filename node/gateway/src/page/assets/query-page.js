@@ -16,7 +16,7 @@ import { planView } from "./plan.js";
 import { refusalView } from "./report.js";
 import { parseResult } from "./result.js";
 import { resultTabs } from "./result-tabs.js";
-import { queryLink } from "./routes.js";
+import { BOUNDED, linkedPosition, queryLink } from "./routes.js";
 import { stored } from "./storage.js";
 import { learnPredicates, sampleVocabulary } from "./vocabulary.js";
 
@@ -63,7 +63,7 @@ export function queryPage() {
   byId("share").addEventListener("click", share);
   byId("union").addEventListener("change", ({ target }) => chooseUnion(target.checked));
   byId("infer").addEventListener("change", ({ target }) => chosenInference.set(target.checked));
-  byId("at").addEventListener("change", () => (byId("version").hidden = byId("at").value !== "exact"));
+  byId("at").addEventListener("change", showPositionField);
   byId("query").addEventListener("click", ({ target }) => {
     // A link to the current address fires no `hashchange`, but the text may have been edited since.
     if (target.closest("a")?.href === location.href) dispatchEvent(new HashChangeEvent("hashchange"));
@@ -105,7 +105,7 @@ function openLink(parameters) {
   const isDraft = ![text, shown.text].includes(editor.text) && !isExample(editor.text);
   if (isDraft) remember(editor.text);
   editor.text = text;
-  setPosition(parameters.get("at") ?? "latest");
+  setPosition(linkedPosition(parameters));
   linkedUnion = parameters.has("union") ? parameters.get("union") === "true" : null;
   if (parameters.has("infer")) chosenInference.set(parameters.get("infer") === "true");
   drawSwitches();
@@ -246,7 +246,8 @@ function show({ summary, draw }) {
 }
 
 function currentRequest() {
-  const at = byId("at").value === "exact" ? byId("version").value.trim() : byId("at").value;
+  const typed = { exact: byId("version").value.trim(), bounded: BOUNDED + byId("max-age").value.trim() };
+  const at = typed[byId("at").value] ?? byId("at").value;
   const union = linkedUnion ?? chosenUnion.get() ?? undefined;
   return { text: editor.text, at, union, infer: chosenInference.get() ?? undefined };
 }
@@ -267,8 +268,19 @@ function drawSwitches() {
 }
 
 function setPosition(at) {
-  const isExact = at !== "latest" && at !== "recent";
-  byId("at").value = isExact ? "exact" : at;
-  byId("version").hidden = !isExact;
-  if (isExact) byId("version").value = at;
+  if (at === "latest" || at === "recent") {
+    byId("at").value = at;
+  } else if (at.startsWith(BOUNDED)) {
+    byId("at").value = "bounded";
+    byId("max-age").value = at.slice(BOUNDED.length);
+  } else {
+    byId("at").value = "exact";
+    byId("version").value = at;
+  }
+  showPositionField();
+}
+
+function showPositionField() {
+  byId("version").hidden = byId("at").value !== "exact";
+  byId("max-age").hidden = byId("at").value !== "bounded";
 }

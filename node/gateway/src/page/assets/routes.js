@@ -14,11 +14,23 @@ export function currentRoute() {
  * @param {boolean} [infer] the same for inferred facts
  */
 export function queryLink(text, at = "latest", union = undefined, infer = undefined) {
-  const parameters = new URLSearchParams({ q: text });
-  if (at !== "latest") parameters.set("at", at);
+  const parameters = new URLSearchParams({ q: text, ...(at !== "latest" && positionParameters(at)) });
   if (union !== undefined) parameters.set("union", union);
   if (infer !== undefined) parameters.set("infer", infer);
   return `#/query?${parameters}`;
+}
+
+/** What a position begins with if it has a greatest age, as in `not older than 200ms`. */
+export const BOUNDED = "not older than ";
+
+/** @type {(at: string) => Record<string, string>} The parameters of a position, for the gateway and for links. */
+export function positionParameters(at) {
+  return at.startsWith(BOUNDED) ? { at: "recent", "max-age": at.slice(BOUNDED.length) } : { at };
+}
+
+/** @type {(parameters: URLSearchParams) => string} The position of a link. */
+export function linkedPosition(parameters) {
+  return parameters.has("max-age") ? BOUNDED + parameters.get("max-age") : (parameters.get("at") ?? "latest");
 }
 
 /** @param {string} iri */

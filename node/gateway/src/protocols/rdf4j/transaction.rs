@@ -162,9 +162,10 @@ pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
 
 /// A form in the body may have parameters, too.
 fn check_names_no_version(exchange: &Exchange<'_>) -> Result<(), Problem> {
-    let names_version = exchange.parameters.all("at").next().is_some() || exchange.head.headers.contains_key("beam-at");
+    let has = |name| exchange.parameters.all(name).next().is_some();
+    let names_version = has("at") || has("max-age") || exchange.head.headers.contains_key("beam-at");
     if names_version {
-        return Err(Problem::invalid("a transaction reads its own version: send no `at`"));
+        return Err(Problem::invalid("a transaction reads its own version: send no `at` and no `max-age`"));
     }
     Ok(())
 }

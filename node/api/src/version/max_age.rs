@@ -1,0 +1,67 @@
+//! Reads with a greatest age. While they arrive, this node keeps asking the log where it [ends](super::ends), so that they need not wait.
+
+use super::Versions;
+use super::ends::{Ends, Moment};
+use super::resolve::TAIL_TIMEOUT;
+use beam_wire::message::request::Bounded;
+use beam_wire::{CallError, Position, Version};
+use futures::stream::{FuturesUnordered, StreamExt};
+use std::sync::{Arc, MutexGuard};
+use tokio::time::Instant;
+
+/// The regular questions that may be under way: enough for a round trip of 600 ms.
+const QUESTIONS_MAX: usize = 32;
+
+impl Versions {
+    /// As [`Versions::resolve`], for a request that may do with less than the latest version.
+    pub(crate) async fn resolve_bounded(
+        &self,
+        position: Position,
+        bounded: Option<Bounded>,
+        deadline: Instant,
+    ) -> Result<Version, CallError> {
+        let Some(Bounded { position, max_age }) = bounded.filter(|_| position == Position::Latest) else {
+            return self.resolve(position, deadline).await;
+        };
+        let now = self.moment();
+        if self.ends().want(max_age, now.uptime) {
+            self.ends_are_wanted.notify_one();
+        }
+
+        let known = self.ends().within(max_age, now);
+        let version = self.resolve(position, deadline).await?;
+        let end = match known.filter(|end| end.epoch == version.epoch) {
+            Some(end) => end,
+            None => self.resolve(Position::Latest, deadline).await?,
+        };
+        Ok(version.max(end))
+    }
+
+    /// Asks the log for its end, as often as the reads of late need it. A question does not wait for the answer to the one before.
+    pub(crate) async fn ask_for_ends(self: Arc<Self>) {
+        let mut questions = FuturesUnordered::new();
+        let mut last_asked = self.env.now();
+        loop {
+            let pause = self.ends().pause(self.uptime()).filter(|_| questions.len() < QUESTIONS_MAX);
+            tokio::select! { biased;
+                // A read that finds no answer asks by itself, and gets the error.
+                Some(answer) = questions.next() => if let Err(error) = answer {
+                    tracing::debug!("the log has not said where it ends: {error}");
+                },
+                () = self.ends_are_wanted.notified() => {}
+                () = self.env.sleep_until(last_asked + pause.unwrap_or_default()), if pause.is_some() => {
+                    last_asked = self.env.now();
+                    questions.push(self.tail(last_asked + TAIL_TIMEOUT));
+                }
+            }
+        }
+    }
+
+    pub(super) fn moment(&self) -> Moment {
+        Moment { uptime: self.uptime(), unix_time: self.env.unix_time() }
+    }
+
+    pub(super) fn ends(&self) -> MutexGuard<'_, Ends> {
+        self.ends.lock().expect("no holder panics")
+    }
+}
