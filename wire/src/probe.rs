@@ -35,8 +35,16 @@ listed! {
         NewLogUnderOldViews,
         /// A voter does not notice that its disk is an older copy, and the status does not notice that it lags.
         OlderDiskUnnoticed,
-        /// A leader trusts the promise of a voter for as long as its own promises last.
-        LeaseOfOwnTimers,
+        /// The leader acknowledges an entry that it still holds.
+        AckBeforeRelease,
+        /// A log node takes the middle of its bounds for the leader's clock.
+        MiddleOfBounds,
+        /// A log node reads by the leader's last statement, however old that is.
+        StatementExpired,
+        /// A local read returns an index that its log node has not released.
+        ReadBeforeRelease,
+        /// Voters elect a new leader while their promises to the old one last.
+        ElectedDuringPromise,
         /// A log node takes openraft's commit index for entries that its store holds.
         CommitBeforeStore,
         /// The journal of the log is not synced.
@@ -145,8 +153,12 @@ listed! {
         VoterReplacedBySpare,
         /// A replaced view node has returned, and has become a spare.
         ReplacedViewFreed,
-        /// A linearizable read was answered from a lease.
-        ReadFromLease,
+        /// A log node has answered a linearizable read without asking another.
+        ReadLocally,
+        /// A log node has found that its clock and the leader's differ in speed.
+        ClockSpeedDoubted,
+        /// A log node has found that its wall clock or the leader's is beyond `clock_error`.
+        WallClockDoubted,
         /// A linearizable read was confirmed by the leader, because the voters did not agree.
         ReadConfirmedByLeader,
         /// A view has deleted facts of segments while it merged them.
@@ -196,8 +208,10 @@ pub trait Observer {
     fn reached(&self, branch: Branch);
     /// See [`served`].
     fn served(&self, epoch: Epoch, first: LogIndex, entries: &[Entry]);
-    /// See [`leased`].
-    fn leased(&self, epoch: Epoch, last: LogIndex);
+    /// See [`released`].
+    fn released(&self, epoch: Epoch, index: LogIndex);
+    /// See [`may_read`].
+    fn may_read(&self, epoch: Epoch, index: LogIndex);
     /// See [`queued`].
     fn queued(&self, queue: &'static str, length: usize);
 }
@@ -245,10 +259,22 @@ pub fn served(epoch: Epoch, first: LogIndex, entries: &[Entry]) {
     with(|observer| observer.served(epoch, first, entries))
 }
 
-/// A leader holds a read lease, so it takes the last entry of its log for the newest of all.
+/// A log node lets its clients know of the entries up to an index.
 #[inline(always)]
-pub fn leased(epoch: Epoch, last: LogIndex) {
-    with(|observer| observer.leased(epoch, last))
+pub fn released(epoch: Epoch, index: LogIndex) {
+    with(|observer| observer.released(epoch, index))
+}
+
+/// A log node would now answer a linearizable read with this index, without asking another.
+#[inline(always)]
+pub fn may_read(epoch: Epoch, index: LogIndex) {
+    with(|observer| observer.may_read(epoch, index))
+}
+
+/// Whether a simulator watches this thread.
+#[inline(always)]
+pub fn is_observed() -> bool {
+    with(|_| true)
 }
 
 /// Reports the length of a queue whose type does not bound it.

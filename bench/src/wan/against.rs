@@ -79,6 +79,11 @@ fn figures(run: &Run) -> Vec<(String, f64)> {
     for loss in &run.losses {
         loss.latencies.iter().for_each(|latency| add(latency, &format!(", {} % loss", loss.loss_percent)));
     }
+    for cost in &run.positions {
+        let known = ["look-up, p50", "look-up, p99", "page, p50", "write, p50"].into_iter().zip(cost.figures());
+        let read = format!("{} from {}, {} writes a second", cost.name(), cost.datacenter, cost.writes_per_second);
+        figures.extend(known.filter_map(|(name, value)| Some((format!("{read}: {name}, ms"), value?.ms))));
+    }
     for failover in &run.failovers {
         for writers in failover.clients.iter().filter(|writers| writers.survives) {
             let pause = format!("{}: pause seen from {}, ms", failover.fault, writers.datacenter);

@@ -5,8 +5,8 @@ use super::profile::Profile;
 use anyhow::{Result, bail};
 use beam_control::health::{Reports, diagnose};
 use beam_node::demo::checks::leader_datacenter;
-use beam_node::local::Local;
 use beam_node::local::wan::Wan;
+use beam_node::local::{Local, LocalOptions};
 use beam_testbed::{TopologyBuilder, eventually};
 use beam_wire::env::wan::EmulatedWan;
 use beam_wire::message::log::{Apply, Change};
@@ -43,6 +43,13 @@ impl LogNodes {
     }
 }
 
+/// How the log nodes answer reads of the latest version.
+#[derive(Clone, Copy)]
+pub enum Reads {
+    Default,
+    Local { clock_error: Option<Duration> },
+}
+
 /// The cluster. Dropping it ends the emulation.
 pub struct Cluster {
     pub nodes: Local,
@@ -55,14 +62,27 @@ pub struct Cluster {
 impl Cluster {
     /// Starts all nodes.
     pub async fn start(profile: &Profile, wan: EmulatedWan<usize>, log_nodes: LogNodes) -> Result<Cluster> {
+        Cluster::start_with(profile, wan, log_nodes, Reads::Default).await
+    }
+
+    /// As [`Cluster::start`], with a choice of `[log] local_reads`.
+    pub async fn start_with(
+        profile: &Profile,
+        wan: EmulatedWan<usize>,
+        log_nodes: LogNodes,
+        reads: Reads,
+    ) -> Result<Cluster> {
         let (emulated, datacenters) = (wan.clone(), profile.datacenters.clone());
         let places = Wan::with_sockets(move |datacenter, roles| {
             let at = datacenters.iter().position(|other| other == datacenter).expect("it is in the profile");
             emulated.sockets(if roles.contains(&Role::Log) { log_nodes.place(at, datacenters.len()) } else { at })
         });
         let home = tempfile::tempdir()?;
-        let topology = topology(profile)?;
-        let nodes = Local::start(topology.clone(), home.path(), topology.dns.servers[0], places).await?;
+        let (mut topology, mut options) = (topology(profile)?, LocalOptions::default());
+        if let Reads::Local { clock_error } = reads {
+            (topology.log.read_lease, options.additions.clock_error) = (true, clock_error);
+        }
+        let nodes = Local::start_with(topology.clone(), home.path(), topology.dns.servers[0], places, options).await?;
         Ok(Cluster { nodes, wan, topology, log_nodes, _home: home })
     }
 

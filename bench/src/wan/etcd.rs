@@ -85,7 +85,7 @@ pub async fn measure(
 
 impl EtcdSite {
     /// Makes one call.
-    async fn call(&self, operation: Operation) -> Result<()> {
+    pub async fn call(&self, operation: Operation) -> Result<()> {
         let connection = &self.connections[self.env.random_below(self.connections.len())];
         let key = self.env.random_u64() % KEYS;
         match operation {

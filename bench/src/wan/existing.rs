@@ -84,6 +84,7 @@ async fn round_trips(site: &Site, args: &Args, name: &str) -> Result<Run> {
         networks,
         local: local.with_context(|| format!("datacenter {} has no log node", site.datacenter))?,
         latencies: vec![],
+        positions: vec![],
         failovers: vec![],
         cuts: vec![],
         losses: vec![],

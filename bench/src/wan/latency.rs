@@ -46,25 +46,6 @@ pub async fn measure(
     measure_calls(run, &sites[0].env, callers.collect(), operation, in_flight, time).await
 }
 
-/// Begins so many writes a second, however long they take. Returns only if one fails.
-pub async fn keep_writing(sites: &[Site], per_second: u32) -> anyhow::Error {
-    let Some(pause) = Duration::from_secs(1).checked_div(per_second) else { return std::future::pending().await };
-    let env = &sites[0].env;
-    let mut writes = FuturesUnordered::new();
-    let (mut begun, mut next) = (0, env.now());
-    loop {
-        tokio::select! { biased;
-            Some(outcome) = writes.next() => if let Err(error) = outcome {
-                return anyhow::Error::context(error, "a write beside the measured calls has failed");
-            },
-            () = env.sleep_until(next) => {
-                writes.push(sites[begun % sites.len()].write());
-                (begun, next) = (begun + 1, next + pause);
-            }
-        }
-    }
-}
-
 /// As [`measure`], with any calls from each datacenter.
 pub async fn measure_calls<C, F>(
     run: &Run,

@@ -15,6 +15,7 @@ mod html;
 mod latency;
 mod loss;
 pub mod operation;
+mod positions;
 pub mod profile;
 mod relay;
 mod run;
@@ -33,8 +34,9 @@ use cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes};
 use failover::Fault;
 use indicatif::{ProgressBar, ProgressStyle};
 use operation::{Operation, Site};
+use positions::Positions;
 use profile::Profile;
-use run::{Failover, Network, Run};
+use run::{Failover, Network, Run, Setting};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,9 +52,12 @@ pub struct Args {
     /// Calls in flight, of all datacenters together
     #[arg(long, value_delimiter = ',', default_values_t = [1, 256, 4096], value_name = "COUNT")]
     in_flight: Vec<usize>,
-    /// Writes a second that go on while calls are measured, from all datacenters in turn
-    #[arg(long, default_value_t = 0, value_name = "COUNT")]
+    /// Writes a second, from all datacenters together, while the positions are compared
+    #[arg(long, default_value_t = 100, value_name = "COUNT")]
     writes: u32,
+    /// Only compare the positions, with and without local reads
+    #[arg(long, conflicts_with_all = ["files", "mbit", "cuts", "topology", "faults", "in_flight"])]
+    positions: bool,
     /// How often each fault is repeated. The pauses are then medians
     #[arg(long, default_value_t = 1, value_name = "COUNT")]
     faults: usize,
@@ -99,9 +104,14 @@ pub struct Args {
 }
 
 impl Args {
+    /// The numbers of calls in flight with which all kinds of calls are measured.
+    fn loads(&self) -> &[usize] {
+        if self.positions { &[] } else { &self.in_flight }
+    }
+
     /// The number of latency measurements.
     fn measurements(&self) -> usize {
-        self.in_flight.len() * Operation::ALL.len()
+        self.loads().len() * Operation::ALL.len()
     }
 }
 
@@ -110,6 +120,7 @@ const ECHO: Duration = Duration::from_secs(2);
 
 pub fn run(args: Args, json: bool) -> Result<()> {
     ensure!(!args.in_flight.contains(&0), "--in-flight must be at least 1");
+    ensure!(args.writes <= 100_000, "--writes must be at most 100000");
     ensure!(args.faults > 0, "--faults must be at least 1");
     ensure!(args.cuts != Some(0), "--cuts must be at least 1");
     ensure!(args.clusters > 0, "--clusters must be at least 1");
@@ -182,9 +193,10 @@ impl Progress {
 
 async fn measure(profile: &Profile, args: &Args, json: bool) -> Result<Run> {
     let time = Duration::from_secs_f64(args.seconds);
-    let etcd = if args.etcd.is_some() { args.in_flight.len() * etcd::OPERATIONS.len() } else { 0 };
+    let etcd = if args.etcd.is_some() { args.loads().len() * etcd::OPERATIONS.len() } else { 0 };
+    let faults = if args.positions { 0 } else { Fault::ALL.len() * args.faults + loss::PERCENT.len() };
     let progress =
-        Progress::new(2 + args.measurements() + etcd + Fault::ALL.len() * args.faults + loss::PERCENT.len(), json)?;
+        Progress::new(2 + args.measurements() + etcd + faults + Positions::steps(args.etcd.is_some()), json)?;
     progress.begin("emulated networks");
     let wan = profile.emulate()?;
     let mut run = emulation(profile, &wan, args).await?;
@@ -200,11 +212,14 @@ async fn measure(profile: &Profile, args: &Args, json: bool) -> Result<Run> {
     sites[0].load().await?;
     progress.end();
 
+    let positions = Positions { time, writes_per_second: args.writes, progress: &progress };
+    positions.of_default(&mut run, &sites).await?;
     latencies(&mut run, &sites, args, &progress).await?;
     if let Some(binary) = &args.etcd {
         progress.begin("starting etcd");
         let peer = etcd::Peer::start(&sites[0].env, binary, profile, &cluster.wan).await?;
-        for in_flight in args.in_flight.iter().copied() {
+        positions.of_etcd(&mut run, &peer.sites).await?;
+        for in_flight in args.loads().iter().copied() {
             for operation in etcd::OPERATIONS {
                 progress.begin(format!("etcd: {}, {in_flight} in flight", operation.name()));
                 run.etcd.extend(etcd::measure(&run, &peer.sites, operation, in_flight, time).await?);
@@ -212,39 +227,53 @@ async fn measure(profile: &Profile, args: &Args, json: bool) -> Result<Run> {
             }
         }
     }
+    if !args.positions {
+        faults_of(&mut cluster, &mut run, &sites, args, &progress).await?;
+    }
+    stop(cluster, sites).await;
+
+    positions.of_local_reads(&mut run, profile).await?;
+    run.positions.sort_by_key(|cost| (cost.setting == Setting::Etcd, cost.operation));
+    progress.bar.finish_and_clear();
+    Ok(run)
+}
+
+/// Measures calls under packet loss, and then the fail-overs.
+async fn faults_of(
+    cluster: &mut Cluster,
+    run: &mut Run,
+    sites: &[Site],
+    args: &Args,
+    progress: &Progress,
+) -> Result<()> {
     for percent in loss::PERCENT {
         progress.begin(format!("{percent} % packet loss"));
-        run.losses.push(loss::measure(&cluster, &run, &sites, percent, time).await?);
+        run.losses.push(loss::measure(cluster, run, sites, percent, Duration::from_secs_f64(args.seconds)).await?);
         progress.end();
     }
+
     // Last, because api nodes prefer the log nodes of other datacenters for a while after a fault.
-    cluster.wait_until_healthy(&sites).await?;
+    cluster.wait_until_healthy(sites).await?;
     for fault in Fault::ALL {
         let mut repetitions = Vec::new();
         for number in 1..=args.faults {
             progress.begin(format!("{}, {number} of {}", fault.name(), args.faults));
-            repetitions.push(failover::measure(&mut cluster, &sites, fault).await?);
+            repetitions.push(failover::measure(cluster, sites, fault).await?);
             progress.end();
         }
         run.failovers.push(Failover::median(repetitions));
     }
-    progress.bar.finish_and_clear();
-    stop(cluster, sites).await;
-    Ok(run)
+    Ok(())
 }
 
 /// Measures all kinds of calls at all loads.
 async fn latencies(run: &mut Run, sites: &[Site], args: &Args, progress: &Progress) -> Result<()> {
     let time = Duration::from_secs_f64(args.seconds);
-    for in_flight in args.in_flight.iter().copied() {
+    for in_flight in args.loads().iter().copied() {
         for operation in Operation::ALL {
             progress.begin(format!("{}, {in_flight} in flight", operation.name()));
             let longer = if in_flight == 1 && operation.needs_quorum() { 4 } else { 1 };
-            let latencies = tokio::select! { biased;
-                latencies = latency::measure(run, sites, operation, in_flight, time * longer) => latencies?,
-                error = latency::keep_writing(sites, args.writes) => return Err(error),
-            };
-            run.latencies.extend(latencies);
+            run.latencies.extend(latency::measure(run, sites, operation, in_flight, time * longer).await?);
             progress.end();
         }
     }
@@ -275,6 +304,7 @@ async fn emulation(profile: &Profile, wan: &EmulatedWan<usize>, args: &Args) -> 
         networks,
         local: echo::measure(&envs[0], &envs[0], ECHO / 4).await?,
         latencies: vec![],
+        positions: vec![],
         failovers: vec![],
         cuts: vec![],
         losses: vec![],

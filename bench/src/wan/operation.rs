@@ -37,12 +37,13 @@ pub enum Operation {
     Bounded,
     Recent,
     AtLeast,
+    Exact,
     Join,
 }
 
 impl Operation {
     /// All, in the order of reports.
-    pub const ALL: [Operation; 10] = [
+    pub const ALL: [Operation; 11] = [
         Operation::Append,
         Operation::Write,
         Operation::Transaction,
@@ -52,6 +53,7 @@ impl Operation {
         Operation::Bounded,
         Operation::Recent,
         Operation::AtLeast,
+        Operation::Exact,
         Operation::Join,
     ];
 
@@ -67,13 +69,17 @@ impl Operation {
             Operation::Bounded => "look up, max-age 200 ms",
             Operation::Recent => "look up, Recent",
             Operation::AtLeast => "look up, AtLeast",
+            Operation::Exact => "look up, Exact",
             Operation::Join => "SPARQL join, Recent",
         }
     }
 
     /// Whether it must wait for a quorum of the log.
     pub fn needs_quorum(self) -> bool {
-        !matches!(self, Operation::Bounded | Operation::Recent | Operation::AtLeast | Operation::Join)
+        !matches!(
+            self,
+            Operation::Bounded | Operation::Recent | Operation::AtLeast | Operation::Exact | Operation::Join
+        )
     }
 }
 
@@ -215,6 +221,7 @@ impl Caller {
             Operation::Bounded => one_row(&site.client.with_max_age(MAX_AGE), &site.look_up(), Position::Recent).await,
             Operation::Recent => one_row(&site.client, &site.look_up(), Position::Recent).await,
             Operation::AtLeast => one_row(&site.client, &site.look_up(), Position::AtLeast(self.version)).await,
+            Operation::Exact => one_row(&site.client, &site.look_up(), Position::Exact(self.version)).await,
             Operation::Join => one_row(&site.client, &site.join(), Position::Recent).await,
         }
     }

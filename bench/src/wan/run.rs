@@ -29,6 +29,9 @@ pub struct Run {
     /// A round trip within a datacenter.
     pub local: Measured,
     pub latencies: Vec<Latency>,
+    /// Not of an existing cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub positions: Vec<PositionCost>,
     pub failovers: Vec<Failover>,
     /// With `--cuts`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -81,6 +84,60 @@ pub struct Latency {
     /// The round trips that the call cannot do without, as measured in this run.
     pub floor_ms: f64,
     pub percentiles: Percentiles,
+}
+
+/// The reads of one position from one datacenter, and the writes beside them.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct PositionCost {
+    pub setting: Setting,
+    /// The look-up at that position.
+    pub operation: Operation,
+    pub datacenter: Name,
+    /// From all datacenters together.
+    pub writes_per_second: u32,
+    pub look_up_mean_ms: f64,
+    pub look_up: Percentiles,
+    /// Twenty look-ups, one after the other.
+    pub page: Percentiles,
+    pub write: Percentiles,
+}
+
+/// What answers the reads of a [`PositionCost`].
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Setting {
+    Default,
+    LocalReads,
+    SynchronizedClocks,
+    Etcd,
+}
+
+impl Setting {
+    pub fn name(self) -> &'static str {
+        match self {
+            Setting::Default => "default settings",
+            Setting::LocalReads => "local, any clocks",
+            Setting::SynchronizedClocks => "local, clocks ±1 ms",
+            Setting::Etcd => "etcd",
+        }
+    }
+}
+
+impl PositionCost {
+    /// The position, and the setting unless it is the default.
+    pub fn name(&self) -> String {
+        match (self.setting, self.operation.name().trim_start_matches("look up, ")) {
+            (Setting::Default, position) => position.to_owned(),
+            (Setting::Etcd, _) if self.operation.needs_quorum() => "etcd, linearizable".to_owned(),
+            (Setting::Etcd, _) => "etcd, serializable".to_owned(),
+            (setting, position) => format!("{position}, {}", setting.name()),
+        }
+    }
+
+    /// The median and the p99 of a look-up, and the medians of a page and of a write.
+    pub fn figures(&self) -> [Option<Percentile>; 4] {
+        [self.look_up.p50, self.look_up.p99, self.page.p50, self.write.p50]
+    }
 }
 
 /// Latencies in milliseconds. None if there were too few calls to tell.

@@ -3,6 +3,7 @@
 use super::against::{Comparison, FigureRatio};
 use super::cuts::Call;
 use super::loss::IN_FLIGHT;
+use super::positions::PAGE;
 use super::run::{Failover, Interruption, Latency, Network, Percentile, Run};
 use comfy_table::{CellAlignment, Table, presets};
 use std::fmt::Write;
@@ -36,6 +37,14 @@ pub fn figures(run: &Run) -> String {
         let latencies = run.latencies.iter().filter(|latency| latency.in_flight == in_flight);
         line(&mut text, &format!("{load} (in brackets: × the floor)"));
         line(&mut text, &latency_table(latencies));
+    }
+    if let Some(first) = run.positions.first() {
+        let title = format!(
+            "Positions at {} writes a second, in ms. A page is {PAGE} look-ups in turn",
+            first.writes_per_second
+        );
+        line(&mut text, &title);
+        line(&mut text, &positions(run));
     }
     if !run.etcd.is_empty() {
         line(&mut text, "etcd on the same links, beside Beam");
@@ -80,6 +89,17 @@ fn latency_table<'a>(latencies: impl Iterator<Item = &'a Latency>) -> String {
             vec![latency.operation.name().to_owned(), latency.datacenter.to_string(), short(latency.floor_ms)];
         row.extend(latency.percentiles.all().map(|(_, percentile)| compared(percentile)));
         row.extend([format!("{:.0}", latency.per_second), latency.failed.to_string()]);
+        table.add_row(row);
+    }
+    finish(table)
+}
+
+fn positions(run: &Run) -> String {
+    let mut table = new(&["POSITION", "FROM", "LOOK-UP, P50", "P99", "PAGE, P50", "WRITE, P50", "LOOK-UP, MEAN"]);
+    for cost in &run.positions {
+        let mut row = vec![cost.name(), cost.datacenter.to_string()];
+        row.extend(cost.figures().map(plain));
+        row.push(short(cost.look_up_mean_ms));
         table.add_row(row);
     }
     finish(table)

@@ -31,6 +31,7 @@ use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
 use beam_wire::ids::{LogIndex, Name};
 use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposals};
+use beam_wire::probe;
 use beam_wire::quic::Handle;
 use queue::{Line, PendingAnswer, Queue};
 use std::collections::VecDeque;
@@ -92,6 +93,7 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppendMarked>)
                     pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
                 }
                 let epoch = readiness.epoch()?;
+                indexes.iter().for_each(|index| probe::released(epoch, *index));
                 // This node has the entries up to an answer, unless the leader has given that, with a mark of its own.
                 let newest_mark = LogIndex(readiness.store.newest_mark().max(queue.mark_of_leaders()));
                 call.reply(&AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }).await?;

@@ -23,13 +23,13 @@ use crate::consensus::group::Group;
 use crate::consensus::heartbeat::Keepalives;
 use crate::consensus::leader_placement::LeaderPlacement;
 use crate::consensus::leadership::Leadership;
-use crate::consensus::lease::{Lease, Promises};
 use crate::consensus::network::Network;
 use crate::consensus::receive::Receive;
 use crate::consensus::stall::Stalls;
 use crate::consensus::succession::Succession;
 use crate::consensus::transfer::Transfers;
 use crate::consensus::tuning::{TimerWarnings, Tuning};
+use crate::local_reads::LocalReads;
 use crate::membership::change::Changes;
 use crate::membership::rejoin::Rejoin;
 use crate::membership::spares::Spares;
@@ -57,9 +57,8 @@ pub(super) struct Log {
     pub transfers: Arc<Transfers>,
     pub commits: Arc<Commits>,
     pub succession: Arc<Succession>,
-    pub promises: Arc<Promises>,
     pub outage: Arc<Outage>,
-    pub lease: Arc<Lease>,
+    pub local_reads: LocalReads,
     pub full_disks: Arc<FullDisks>,
     pub queue: Arc<Queue>,
     pub backlog: Arc<Backlog>,
@@ -161,7 +160,7 @@ impl Log {
             transfers: self.transfers.clone(),
             commits: self.commits.clone(),
             succession: self.succession.clone(),
-            promises: self.promises.clone(),
+            member: self.local_reads.member.clone(),
             identity: self.identity.clone(),
             requests: self.requests.clone(),
         }
@@ -172,7 +171,7 @@ impl Log {
             forwarder: self.forwarder(),
             leadership: self.leadership.clone(),
             commits: self.commits.clone(),
-            lease: self.lease.clone(),
+            local_reads: self.local_reads.clone(),
         }
     }
 
@@ -194,6 +193,7 @@ impl Log {
             timer_warnings: self.timer_warnings.clone(),
             clocks: self.clocks.clone(),
             outage: self.outage.clone(),
+            member: self.local_reads.member.clone(),
             leadership: self.leadership.clone(),
         }
     }
@@ -203,8 +203,6 @@ impl Log {
             group: self.group.clone(),
             network: self.network.clone(),
             leadership: self.leadership.clone(),
-            promises: self.promises.clone(),
-            disk: self.disk.clone(),
             warnings: self.timer_warnings.clone(),
         }
     }

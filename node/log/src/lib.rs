@@ -34,7 +34,7 @@
 //!
 //! A follower acknowledges an append after one round trip to the leader, because the voters tell one another what they have
 //! flushed ([`commits`](consensus::commits)). A new leader knows at once where the log of each voter ends that has elected
-//! it ([`search`](consensus::search)).
+//! it ([`search`](consensus::search)). With [`local_reads`], a linearizable read needs no round trip.
 
 mod append;
 mod backups;
@@ -45,6 +45,7 @@ mod error;
 mod forward;
 mod identity;
 mod info;
+mod local_reads;
 mod membership;
 mod outage;
 mod place;

@@ -7,7 +7,7 @@
 
 use super::identity::{Identity, first_data};
 use super::readiness::Readiness;
-use super::tail::Tail;
+use super::tail::{Proof, Tail};
 use crate::consensus::commits::Commits;
 use crate::consensus::group::Group;
 use crate::types::{Entry, content, leader_of};
@@ -147,7 +147,7 @@ impl Places {
 
     async fn end(&self) -> Result<Version, CallError> {
         let deadline = self.group.env.now() + TAIL_WITHIN;
-        Box::pin(self.tail.get(&LogTail { linearizable: true, forwarded: false }, Some(deadline))).await
+        Box::pin(self.tail.get(&LogTail { linearizable: true, forwarded: false }, Proof::Quorum, Some(deadline))).await
     }
 
     async fn held(&self, place: &Place) -> Result<Held, CallError> {

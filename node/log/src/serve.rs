@@ -1,6 +1,7 @@
 //! Dispatches each call to the module that answers it.
 
 use super::contexts::Log;
+use super::tail::Proof;
 use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
 use crate::recovery::recover;
@@ -9,6 +10,7 @@ use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
 use beam_wire::message::repairs::{LogRepairs, LogRepairsReply};
+use beam_wire::message::request::TailRequest;
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
 use openraft::async_runtime::WatchSender;
@@ -38,11 +40,14 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             call.reply(&place).await
         }
         Kind::LogTail => {
-            let mut call: Handle<message::LogTail> = call.open()?;
-            if call.request.linearizable && !call.request.forwarded {
+            let mut call: Handle<TailRequest> = call.open()?;
+            let TailRequest { tail, options } = &call.request;
+            let is_local = options.trusts_clocks && log.group.options.local_reads;
+            let proof = if is_local { Proof::Clocks } else { Proof::Quorum };
+            if tail.linearizable && !tail.forwarded && proof == Proof::Quorum {
                 log.requests.count();
             }
-            let version = Box::pin(log.tail().get(&call.request, call.deadline)).await?;
+            let version = Box::pin(log.tail().get(tail, proof, call.deadline)).await?;
             call.reply(&version).await
         }
         Kind::LogInfo => {
@@ -60,7 +65,7 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
         }
         Kind::LogStamps => {
             let mut call: Handle<message::LogStamps> = call.open()?;
-            let stamps = Box::pin(time::stamps(&log.readiness, &call.request)).await?;
+            let stamps = Box::pin(time::stamps(&log.readiness, &log.commits, &call.request)).await?;
             call.reply(&stamps).await
         }
         Kind::LogBackupDetails => {

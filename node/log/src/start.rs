@@ -16,8 +16,6 @@ use crate::consensus::full_disks;
 use crate::consensus::full_disks::FullDisks;
 use crate::consensus::group::{Group, names};
 use crate::consensus::leadership::Leadership;
-use crate::consensus::lease;
-use crate::consensus::lease::{Lease, Promises};
 use crate::consensus::machine::Machine;
 use crate::consensus::network::Network;
 use crate::consensus::options::LogOptions;
@@ -27,6 +25,9 @@ use crate::consensus::succession::Succession;
 use crate::consensus::timers::Timers;
 use crate::consensus::transfer::Transfers;
 use crate::consensus::{connections, election, heartbeat, hung_disk, round_trips, step_down};
+use crate::local_reads::LocalReads;
+use crate::local_reads::leader::Leader;
+use crate::local_reads::member::Member;
 use crate::membership::removed;
 use crate::membership::removed::Removed;
 use crate::membership::{change, witness};
@@ -39,6 +40,7 @@ use crate::storage::error::StoreError;
 use crate::storage::rejoin_marker;
 use crate::storage::rejoin_marker::RejoinMarker;
 use crate::storage::store::LogStore;
+use crate::storage::store::promises::Start;
 use crate::types::{LogId, LogNode, LogTypes, Watch};
 use beam_disk::Disk;
 use beam_remote::log::RemoteLog;
@@ -46,6 +48,7 @@ use beam_remote::log::pipeline::Class;
 use beam_wire::env::Env;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
+use beam_wire::probe;
 use beam_wire::quic::Peers;
 use beam_wire::quic::directory::Directory;
 use bytes::Bytes;
@@ -55,6 +58,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+
+/// Version 0.1.0 has not recorded its promises. They lasted half its election timeout, which this covers up to 4 s.
+const UNRECORDED_PROMISES: Duration = Duration::from_secs(2);
 
 /// Why a log node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -100,7 +106,7 @@ pub(super) async fn start(
         let members = names(log_nodes.iter().map(|m| &m.node));
         return Err(LogError::NotAMember { node: options.node, members });
     }
-    let started = env.now();
+    let started = env.steady_time();
     carry_out_pending(&env, &disk, &options).await?;
     let rejoins = complete_rebuild(&env, &disk).await?;
     let store = LogStore::open(&env, disk.clone(), options.store.clone()).await?;
@@ -119,9 +125,11 @@ pub(super) async fn start(
     let fitting = Timers::derive(&options.timer_settings, &round_trips);
     options.keepalive = fitting.keepalive;
     let (config, clock) = configure_raft(&env, &options, fitting)?;
-    let promises =
-        Promises::after_earlier_ones(&env, &disk, &options, clock.timers(), started, store.vote().is_some()).await?;
-    let promises = Arc::new(promises);
+    let unrecorded = clock.timers().election_max / 2;
+    let unrecorded = if options.local_reads { unrecorded.max(UNRECORDED_PROMISES) } else { unrecorded };
+    store
+        .outlast_earlier_promises(&disk, Start { at: started, unrecorded, gives_promises: options.local_reads })
+        .await?;
     let raft = Raft::new(store.raft_id(), config, network.clone(), store.clone(), machine);
     let raft = clock.scope(raft).await.map_err(|e| match store.failure() {
         Some(why) => LogError::Store(std::io::Error::other(why).into()),
@@ -134,6 +142,7 @@ pub(super) async fn start(
         raft,
         clock,
         usual_heartbeat: Arc::default(),
+        hold: network.hold().clone(),
         committed: store.watch_committed(),
     };
     let (removed, superseded) = (Arc::new(Removed::new()), Arc::new(Superseded::new()));
@@ -146,15 +155,17 @@ pub(super) async fn start(
         leadership.clone(),
         transfers.clone(),
         superseded.clone(),
-        promises.clone(),
     );
-    let lease = Lease {
+    let commits = Arc::new(Commits::new(group.clone(), store.clone()));
+    let member = Member::new(group.clone(), store.clone(), commits.clone());
+    let leader = Leader {
         group: group.clone(),
         network: network.clone(),
         store: store.clone(),
         leadership: leadership.clone(),
         transfers: transfers.clone(),
-        received: Default::default(),
+        commits: commits.clone(),
+        term: Default::default(),
     };
     let log = Log {
         backups: Arc::new(KnownBackups::open(&env, disk.clone()).await),
@@ -168,10 +179,9 @@ pub(super) async fn start(
         leadership,
         transfers,
         succession: Arc::new(succession),
-        promises,
         outage: Arc::new(Outage::new()),
-        lease: Arc::new(lease),
-        commits: Arc::new(Commits::new(group.clone(), store.clone())),
+        local_reads: LocalReads { leader: Arc::new(leader), member: Arc::new(member) },
+        commits,
         full_disks: Arc::new(FullDisks::new(group.clone(), store)),
         queue,
         backlog: Arc::new(Backlog::new(&env)),
@@ -243,8 +253,12 @@ fn start_tasks(
     tasks.serve("log.full_disks", full_disks::run(full_disks.clone(), network())).detach();
     tasks.serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone())).detach();
     tasks.serve("log.scan", store().scan_regularly(log.group.options.store.scan_every)).detach();
-    if log.group.options.read_lease {
-        tasks.serve("log.lease", lease::run(log.lease.clone())).detach();
+    tasks.serve("log.release", log.local_reads.member.clone().keep_releasing()).detach();
+    if log.group.options.local_reads {
+        tasks.serve("log.lead", log.local_reads.leader.clone().run()).detach();
+        if probe::is_observed() {
+            tasks.serve("log.show", log.local_reads.clone().show_to_simulator(log.group.env.clone(), store())).detach();
+        }
     }
     tasks.serve("log.rejoin", log.rejoin().run(rejoins)).detach();
     tasks.serve("log.witness.report", witness::report(group(), network())).detach();

@@ -12,6 +12,7 @@ use crate::consensus::network::Network;
 use crate::consensus::round_trips;
 use crate::consensus::timers::TimerWarning;
 use crate::consensus::tuning::TimerWarnings;
+use crate::local_reads::member::{ClockWarning, Member};
 use crate::membership::witness::Loss;
 use beam_wire::ids::Name;
 use beam_wire::message::log::LogStatusReply;
@@ -28,6 +29,7 @@ pub(super) struct Status {
     pub timer_warnings: Arc<TimerWarnings>,
     pub clocks: Arc<Clocks>,
     pub outage: Arc<Outage>,
+    pub member: Arc<Member>,
     pub leadership: Arc<Leadership>,
 }
 
@@ -39,6 +41,7 @@ enum Warning {
     Removed { me: Name },
     Timer(TimerWarning),
     Clock(ClockSkew),
+    LocalReads(ClockWarning),
     Disk(String),
     Links(String),
 }
@@ -53,6 +56,7 @@ impl fmt::Display for Warning {
             }
             Self::Timer(warning) => warning.fmt(f),
             Self::Clock(skew) => skew.fmt(f),
+            Self::LocalReads(warning) => warning.fmt(f),
             Self::Disk(warning) | Self::Links(warning) => warning.fmt(f),
         }
     }
@@ -96,6 +100,7 @@ impl Status {
             .chain(removed)
             .chain(timers)
             .chain(clock)
+            .chain(self.member.warning().map(Warning::LocalReads))
             .collect()
     }
 }

@@ -1,21 +1,22 @@
 //! The newest index of the log: as this node knows it, or including everything that was acknowledged before the call.
 //!
 //! The second asks all voters at once ([`read_index`]), which takes one round trip to the leader. If they don't agree, as during an
-//! election, or while some run an earlier version, the leader itself is asked to confirm that it leads.
+//! election, or while some run an earlier version, the leader itself is asked to confirm that it leads. With
+//! [local reads](crate::local_reads), a caller that trusts the clocks mostly needs neither.
 
 use super::error::stopped;
 use super::forward::Forwarder;
 use crate::consensus::commits::Commits;
 use crate::consensus::leadership::Leadership;
-use crate::consensus::lease::Lease;
 use crate::consensus::messages::HeartbeatBody;
 use crate::consensus::read_index::{Position, position, read_index};
+use crate::local_reads::LocalReads;
 use beam_wire::codec;
 use beam_wire::error::CallError;
-use beam_wire::ids::{Name, Version};
+use beam_wire::ids::{LogIndex, Name, Version};
 use beam_wire::message::log::LogTail;
 use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
-use beam_wire::probe::{self, Branch};
+use beam_wire::probe::{self, Branch, Bug, is_planted};
 use futures::stream::{FuturesUnordered, StreamExt};
 use openraft::errors::RaftError;
 use openraft::raft::linearizable_read::LinearizerOption;
@@ -27,16 +28,24 @@ use tokio::time::Instant;
 /// How long one confirmation of the leader may take before it is requested again.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
 
+/// What a linearizable answer may rest on.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Proof {
+    Quorum,
+    /// A quorum, or the statements of the leader.
+    Clocks,
+}
+
 /// The dependencies of this call.
 pub(super) struct Tail {
     pub forwarder: Forwarder,
     pub leadership: Arc<Leadership>,
     pub commits: Arc<Commits>,
-    pub lease: Arc<Lease>,
+    pub local_reads: LocalReads,
 }
 
 impl Tail {
-    pub async fn get(&self, call: &LogTail, deadline: Option<Instant>) -> Result<Version, CallError> {
+    pub async fn get(&self, call: &LogTail, proof: Proof, deadline: Option<Instant>) -> Result<Version, CallError> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         if !call.linearizable {
             return readiness.version(self.commits.newest().unwrap_or(0));
@@ -47,7 +56,7 @@ impl Tail {
         let deadline = deadline.map_or(latest, |deadline| deadline.min(latest));
         let within = (deadline.saturating_duration_since(began) / 2).min(CONFIRM_WITHIN);
         if !call.forwarded
-            && let Ok(Some(index)) = group.env.timeout(within, self.newest_of_any_leader()).await
+            && let Ok(Some(index)) = group.env.timeout(within, self.newest_of_any_leader(proof)).await
         {
             return readiness.version(index);
         }
@@ -56,12 +65,12 @@ impl Tail {
     }
 
     /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones may wait for a leader that is lost.
-    async fn newest_of_any_leader(&self) -> Option<u64> {
+    async fn newest_of_any_leader(&self, proof: Proof) -> Option<u64> {
         let mut changes = self.forwarder.group.changes();
         let mut attempts = FuturesUnordered::new();
         loop {
             changes.current();
-            attempts.push(self.newest());
+            attempts.push(self.newest(proof));
             tokio::select! { biased;
                 index = attempts.next() => return index.flatten(),
                 changed = changes.changed() => changed.ok()?,
@@ -69,28 +78,48 @@ impl Tail {
         }
     }
 
-    /// The newest index, by the leader's lease or by the voters. None if neither is possible.
-    async fn newest(&self) -> Option<u64> {
-        match self.lease.read_index() {
-            Some(index) => {
-                probe::reached(Branch::ReadFromLease);
-                self.commits.reach(index).await.then_some(index)
-            }
-            None => Box::pin(self.agreed()).await,
+    /// The newest index, by the leader's statements or by the voters. None if neither is possible.
+    async fn newest(&self, proof: Proof) -> Option<u64> {
+        if proof == Proof::Quorum {
+            return Box::pin(self.agreed()).await;
         }
+        let began = self.forwarder.group.env.steady_time();
+        if let Some(index) = self.local_reads.index(began) {
+            return self.released(index).await;
+        }
+
+        // The next statements may come sooner than the answers of the voters.
+        let stated = async { self.released(self.local_reads.member.wait_for_read_index(began).await).await };
+        tokio::select! { biased;
+            index = stated => index,
+            index = Box::pin(self.agreed()) => index,
+        }
+    }
+
+    /// The index of a local read, once it is released: a later read elsewhere might otherwise get an older one.
+    async fn released(&self, index: u64) -> Option<u64> {
+        probe::reached(Branch::ReadLocally);
+        if !is_planted(Bug::ReadBeforeRelease) && !self.commits.reach(index).await {
+            return None;
+        }
+        probe::released(self.forwarder.readiness.store.epoch()?, LogIndex(index));
+        Some(index)
     }
 
     /// The newest index, judged from where the voters stand. None if they don't agree.
     async fn agreed(&self) -> Option<u64> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         readiness.epoch().ok()?;
-        let mut positions = BTreeMap::new();
+        let mut positions = BTreeMap::<u64, Position>::new();
         let ask = |(id, node): (u64, _)| async move { (id, self.position_of(id, &node).await) };
         let voters = group.other_voters().into_iter().map(|(id, node)| (id, node.node));
         let mut answers: FuturesUnordered<_> = voters.map(ask).collect();
         loop {
-            // Taken again after each answer: this node may have been elected meanwhile.
-            positions.insert(group.id(), position(group, &readiness.store, &self.leadership)?);
+            // This node may have been elected meanwhile. A leader keeps its first position, or it would wait for newer entries.
+            let own = position(group, &readiness.store, &self.leadership)?;
+            if positions.get(&group.id()).is_none_or(|first| first.leads.is_none() || first.vote != own.vote) {
+                positions.insert(group.id(), own);
+            }
             if let Some(index) = read_index(&positions) {
                 return self.commits.reach(index).await.then_some(index);
             }

@@ -4,6 +4,7 @@
 //! the clocks of the voters, and a leader whose own clock is far from their median takes the median. A member whose
 //! clock is far from those of most other voters reports that in its status.
 
+use crate::consensus::commits::Commits;
 use crate::consensus::group::Group;
 use crate::consensus::network::{Network, QUICK};
 use crate::readiness::Readiness;
@@ -65,6 +66,13 @@ impl Clocks {
 
     fn readings(&self) -> MutexGuard<'_, BTreeMap<Name, (Timestamp, Instant)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Waits until the [steady clock](Env::steady_time) has reached a time. Timers follow a clock that may run faster.
+pub(crate) async fn outlast(env: &Env, until: Duration) {
+    while let Some(left) = until.checked_sub(env.steady_time()).filter(|left| !left.is_zero()) {
+        env.sleep(left).await;
     }
 }
 
@@ -135,13 +143,13 @@ pub(crate) async fn read_clocks(group: Group, network: Network, clocks: Arc<Cloc
 }
 
 /// The stamps of entries that the caller knows to be committed.
-pub(crate) async fn stamps(readiness: &Readiness, request: &LogStamps) -> Result<Stamps, CallError> {
+pub(crate) async fn stamps(readiness: &Readiness, commits: &Commits, request: &LogStamps) -> Result<Stamps, CallError> {
     let LogStamps { epoch, indexes } = request;
     if indexes.len() > STAMPS_MAX {
         return Err(CallError::never(Code::TooLarge, format!("at most {STAMPS_MAX} stamps are read at once")));
     }
     readiness.check_epoch(Some(*epoch))?;
-    let committed = readiness.store.state().committed.map(|id| id.index);
+    let committed = commits.newest();
     let mut stamps = Vec::with_capacity(indexes.len());
     for index in indexes {
         if committed < Some(index.0) {

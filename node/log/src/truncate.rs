@@ -63,6 +63,8 @@ async fn commit(
     if let Some(catching_up) = needed(before, &members).filter(|_| waits) {
         return Err(CallError::later(Code::Ahead, 500, catching_up.to_string()));
     }
+    // A member takes the entries that a snapshot replaces for released.
+    group.hold.release_of(before.0).await;
     match group.raft.client_write(LogCommand::Discard { before: before.0 }).await {
         Ok(written) => Ok(Some(readiness.version(written.log_id.index)?)),
         Err(RaftError::Fatal(e)) => Err(stopped(e).into()),

@@ -31,6 +31,7 @@ use beam_wire::message::log::{
     LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus, LogStatusReply, LogTail, Place,
 };
 use beam_wire::message::log::{LogAppend, LogAppendMarked, Proposals};
+use beam_wire::message::request::{TailOptions, TailRequest};
 use beam_wire::quic::directory::{Directory, NodeAddress};
 use beam_wire::quic::{CallOptions, Peers};
 use bytes::Bytes;
@@ -146,7 +147,14 @@ impl RemoteLog {
 
     /// The newest version: with everything that was acknowledged before if `linearizable`, else as one log node knows it.
     pub fn tail(&self, linearizable: bool, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
-        Box::pin(async move { self.ask_tail(&LogTail { linearizable, forwarded: false }, deadline).await })
+        Box::pin(async move { self.ask_tail(&LogTail { linearizable, forwarded: false }.into(), deadline).await })
+    }
+
+    /// As a linearizable [`RemoteLog::tail`], which `[log] local_reads` makes local. It is then as right as the clocks of the log nodes.
+    pub fn tail_for_reads(&self, deadline: Instant) -> BoxFuture<'_, Result<Version, CallError>> {
+        let tail = LogTail { linearizable: true, forwarded: false };
+        let request = TailRequest { tail, options: TailOptions { trusts_clocks: true } };
+        Box::pin(async move { self.ask_tail(&request, deadline).await })
     }
 
     /// Whether a majority confirms a leader now. Each log node names the last leader that it followed, dead or alive.

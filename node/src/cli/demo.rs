@@ -6,6 +6,7 @@ use super::logging::note;
 use super::signals::StopSignals;
 use super::threads::Process;
 use crate::demo::disasters::{self, DisasterReport};
+use crate::demo::reads::ReadsReport;
 use crate::demo::{self, Data, Report};
 use crate::local::wan::Lab;
 use anyhow::{Context, Result};
@@ -24,6 +25,9 @@ pub struct Args {
     /// Show how a spare replaces the dead machine of a voter, without an operator
     #[arg(long, conflicts_with = "disasters")]
     spare: bool,
+    /// Show what a page of queries costs at each position, and with local reads
+    #[arg(long, conflicts_with_all = ["disasters", "spare"])]
+    reads: bool,
     /// Print the result as one JSON document; the tour goes to stderr
     #[arg(long)]
     json: bool,
@@ -44,6 +48,11 @@ pub fn run(args: Args) -> Result<()> {
         // A signal must not end the process before the directory is deleted.
         let mut signals = StopSignals::listen()?;
         let tour = async {
+            if args.reads {
+                let (report, cluster) = Box::pin(demo::reads::run(options, home.path())).await?;
+                print_reads(&report, &args)?;
+                return Ok((0, cluster));
+            }
             if args.disasters || args.spare {
                 let (report, cluster) = match args.spare {
                     true => Box::pin(demo::spare::run(options, home.path())).await?,
@@ -88,6 +97,7 @@ fn print(report: &Report, args: &Args) -> Result<()> {
                  beam demo --keep      the same, and then explore the cluster in your browser\n  \
                  beam demo --disasters undo DROP ALL, and restore after losing all datacenters\n  \
                  beam demo --spare     a spare replaces a dead voter\n  \
+                 beam demo --reads     fresh reads at local latency, in every datacenter\n  \
                  beam serve FILE.ttl   in an empty directory: a database for your own data"
             );
         }
@@ -99,6 +109,14 @@ fn print_disasters(report: &DisasterReport, args: &Args) -> Result<()> {
     match args.json {
         true => println!("{}", serde_json::to_string_pretty(report)?),
         false => println!("\n{}\n\ndocs/recover/disasters.md has these disasters and all others.", report.table()),
+    }
+    Ok(())
+}
+
+fn print_reads(report: &ReadsReport, args: &Args) -> Result<()> {
+    match args.json {
+        true => println!("{}", serde_json::to_string_pretty(report)?),
+        false => println!("\n{}\n\ndocs/applications/consistency.md says what each choice costs.", report.table()),
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ pub mod checks;
 pub mod disasters;
 mod narrator;
 mod question;
+pub mod reads;
 mod report;
 mod sample;
 pub mod spare;

@@ -167,6 +167,13 @@ impl Local {
         self.following.push(following);
     }
 
+    /// Takes over a file with other settings. Nodes use those that need a restart when they next start.
+    pub fn read_topology(&self, file: &Path) -> Result<()> {
+        self.live.set(Topology::load(file)?);
+        self.live.set_additions(Additions::load(file)?);
+        Ok(())
+    }
+
     /// The cluster's topology at the start.
     pub fn topology(&self) -> &Topology {
         &self.topology

@@ -87,3 +87,13 @@ fn a_spare_replaces_a_voter() {
         ["replace voter log-va by spare spare-va", "The voters are log-ie, log-or, spare-va. The spare is log-va."];
     assert!(words.iter().all(|words| tour.contains(words)), "{tour}");
 }
+
+#[test]
+fn reads_are_timed_before_and_after_they_become_local() {
+    let output = home().run(&["demo", "--reads", "--wan", "none", "--json"]);
+    let report: serde_json::Value = serde_json::from_str(&succeeds(&output)).unwrap();
+
+    let calls = report["calls"].as_array().unwrap();
+    let pages = calls.iter().filter(|call| call["what"] == "a page at latest" && call["milliseconds"]["ie"].is_u64());
+    assert_eq!(Vec::from_iter(pages.map(|page| &page["local_reads"])), [false, true], "{report}");
+}

@@ -39,7 +39,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::LogAppendMarked => call::<log::LogAppendMarked>,
         Kind::LogAppend => call::<log::LogAppend>,
         Kind::LogRead => call::<log::LogRead>,
-        Kind::LogTail => call::<log::LogTail>,
+        Kind::LogTail => call::<request::TailRequest>,
         Kind::LogInfo => call::<log::LogInfo>,
         Kind::LogDiscard => call::<log::LogDiscard>,
         Kind::LogStatus => call::<log::LogStatus>,

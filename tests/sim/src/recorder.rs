@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display, Write};
+use std::ops::Range;
 use std::panic::PanicHookInfo;
 use std::rc::Rc;
 use std::time::Duration;
@@ -23,6 +24,9 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 /// No queue may get longer. All clients of a run have some dozen calls in flight.
 const QUEUE_MAX: usize = 2000;
+
+/// A log node's bounds of a clock widen by 1 % of the time, so it has forgotten any error within a round trip after this long.
+const WRONG_CLOCK_FORGOTTEN_AFTER: Duration = Duration::from_secs(20);
 
 thread_local! {
     static CURRENT: OnceCell<Rc<Recorder>> = const { OnceCell::new() };
@@ -44,12 +48,26 @@ pub struct Recorder {
     pub counters: RefCell<BTreeMap<String, u64>>,
     pub logs: RefCell<Logs>,
     may_logs_fork: Cell<bool>,
+    /// In each epoch, the newest index that a log node has released.
+    released: RefCell<BTreeMap<Epoch, LogIndex>>,
+    /// The times in which a wrong clock may have made reads stale.
+    wrong_clocks: RefCell<Vec<Range<Duration>>>,
     /// The nodes and roles whose stored data a fault has damaged. All others must never find damage.
     damaged: RefCell<BTreeSet<(String, Role)>>,
     /// The nodes whose disks have returned errors.
     pub failed_disks: RefCell<BTreeSet<Name>>,
     violation: RefCell<Option<Violation>>,
     violated: Notify,
+}
+
+/// A clock is wrong until this is dropped.
+pub struct WrongClock<'a>(&'a Recorder, usize);
+
+impl Drop for WrongClock<'_> {
+    fn drop(&mut self) {
+        let WrongClock(recorder, number) = *self;
+        recorder.wrong_clocks.borrow_mut()[number].end = recorder.now() + WRONG_CLOCK_FORGOTTEN_AFTER;
+    }
 }
 
 impl Recorder {
@@ -62,6 +80,8 @@ impl Recorder {
             counters: RefCell::default(),
             logs: RefCell::default(),
             may_logs_fork: Cell::new(false),
+            released: RefCell::default(),
+            wrong_clocks: RefCell::default(),
             damaged: RefCell::default(),
             failed_disks: RefCell::default(),
             violation: RefCell::default(),
@@ -87,6 +107,17 @@ impl Recorder {
     /// Stops recording the entries that logs serve. Clones and older disks rightly have other entries at one version.
     pub fn allow_forked_logs(&self) {
         self.may_logs_fork.set(true);
+    }
+
+    pub fn wrong_clock(&self) -> WrongClock<'_> {
+        let mut times = self.wrong_clocks.borrow_mut();
+        times.push(self.now()..Duration::MAX);
+        WrongClock(self, times.len() - 1)
+    }
+
+    /// Whether a wrong clock explains a stale read between two times.
+    pub fn excuses_stale_read(&self, began: Duration, ended: Duration) -> bool {
+        self.wrong_clocks.borrow().iter().any(|wrong| wrong.start <= ended && began < wrong.end)
     }
 
     pub fn now(&self) -> Duration {
@@ -177,11 +208,19 @@ impl Observer for Recorder {
         }
     }
 
-    fn leased(&self, epoch: Epoch, last: LogIndex) {
-        if let Some(served) = self.logs.borrow().last_served(epoch).filter(|served| *served > last) {
-            let leader = current_host();
-            let text = format!("{leader} holds a read lease at {epoch}.{last}, but a reader has got entry {served}");
-            self.violate(Checker::Leases, text);
+    fn released(&self, epoch: Epoch, index: LogIndex) {
+        let mut released = self.released.borrow_mut();
+        let newest = released.entry(epoch).or_default();
+        *newest = index.max(*newest);
+    }
+
+    fn may_read(&self, epoch: Epoch, index: LogIndex) {
+        let Some(released) = self.released.borrow().get(&epoch).copied().filter(|released| *released > index) else {
+            return;
+        };
+        if !self.may_logs_fork.get() && !self.excuses_stale_read(self.now(), self.now()) {
+            let text = format!("{} would read at {epoch}.{index}, but entry {released} is released", current_host());
+            self.violate(Checker::LocalReads, text);
         }
     }
 

@@ -20,6 +20,7 @@ pub mod runtime;
 pub mod sim;
 mod sizes;
 pub mod sockets;
+mod steady;
 pub mod tasks;
 mod trace;
 pub mod transmit;
@@ -161,6 +162,16 @@ impl Env {
     /// The current time of the monotonic clock.
     pub fn now(&self) -> Instant {
         now()
+    }
+
+    /// The time since an arbitrary moment. Unlike [`Env::now`], no time daemon changes its speed, and it counts a suspension of the
+    /// machine.
+    pub fn steady_time(&self) -> Duration {
+        match &self.inner.clock {
+            Clock::System => steady::steady_time(),
+            #[cfg(feature = "sim")]
+            Clock::Virtual { host, .. } => host.steady_time(),
+        }
     }
 
     /// The wall clock time since 1970. It may jump.

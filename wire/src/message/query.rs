@@ -58,8 +58,6 @@ pub enum ResultChunk {
         /// Empty unless it was wanted.
         plan: Vec<Operator>,
     },
-    /// The result depends only on the facts of these patterns. They precede the end, if the request has asked for them.
-    Reads(Vec<Pattern>),
 }
 
 call!(ViewQuery -> ResultChunk);

@@ -6,6 +6,7 @@ use super::contain::QueryText;
 use super::fragment::{FragmentOptions, FragmentRows};
 use super::history::{ApiDifference, ApiRevert, DifferenceReply, RevertReply};
 use super::loads::LoadId;
+use super::log::LogTail;
 use super::log::Place;
 use super::open::{ApiBegin, ApiCommit, ApiStep, EditsPiece, Opened, StepReply, TransactionKey};
 use super::query::{AdjacencyLists, Piece, QueryPlan, ResultChunk, Traversal, Wanted};
@@ -13,6 +14,7 @@ use super::scope::{GraphSet, Scope};
 use super::tagged::{Tagged, calls_with_options, options};
 use super::view::TermsChunk;
 use super::{Call, Kind};
+use crate::fact::Pattern;
 use crate::settings::Isolation;
 use crate::{LogIndex, Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec};
 use bytes::{Bytes, BytesMut};
@@ -23,6 +25,7 @@ calls_with_options! {
     ApiEvaluate: ApiEvaluate + QueryOptions -> QueryReply;
     ApiPlan: ApiPlan + QueryOptions -> QueryPlan;
     ApiVersion: VersionRequest + VersionOptions -> Place;
+    LogTail: TailRequest + TailOptions -> Version;
     ApiModify: ApiModify + UpdateOptions -> UpdateReply;
     ApiStep: ApiStep + UpdateOptions, items EditsPiece -> StepReply;
     ApiTransact: TransactRequest + TransactOptions -> TransactReply;
@@ -125,10 +128,32 @@ options! {
         /// A [notice](super::notice) may follow the summary.
         10 ignorable notices: bool,
         /// For a view: the text is an update that has one operation with a WHERE. The result has the rows that its templates need,
-        /// and their [read set](ResultChunk::Reads).
+        /// and their [`ReadPatterns`].
         11 required solves_update: bool,
         /// What will do instead of the latest version.
         12 ignorable bounded: Option<Bounded>,
+    }
+}
+
+/// The result of an update's WHERE depends only on the facts of these patterns. A view sends them before the end, in the place of rows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReadPatterns(pub Vec<Pattern>);
+
+impl ReadPatterns {
+    /// An empty [`QueryReply::Reads`], which no rows begin with.
+    const PREFIX: [u8; 3] = [4, 0, 0];
+
+    /// The content of a [`ResultChunk::Rows`].
+    pub fn into_rows(self) -> Bytes {
+        [&Self::PREFIX[..], &codec::encode(&self.0)].concat().into()
+    }
+
+    /// The patterns in such a chunk; none if it has something else.
+    ///
+    /// # Errors
+    /// If the patterns are malformed.
+    pub fn in_rows(rows: &[u8]) -> Result<Option<ReadPatterns>, codec::DecodeError> {
+        rows.strip_prefix(&Self::PREFIX).map(|rest| codec::decode(rest).map(ReadPatterns)).transpose()
     }
 }
 
@@ -157,6 +182,31 @@ pub struct VersionRequest {
     /// Its options.
     #[serde(skip)]
     pub options: VersionOptions,
+}
+
+options! {
+    /// The options of a question for the end of the log.
+    pub struct TailOptions {
+        /// With `[log] local_reads`, a linearizable answer may rest on clocks. A caller must not set this if an older index would lose a
+        /// write, or repeat one.
+        1 ignorable trusts_clocks: bool,
+    }
+}
+
+/// Returns the newest index: [`LogTail`] with options.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TailRequest {
+    /// The question.
+    pub tail: LogTail,
+    /// Its options.
+    #[serde(skip)]
+    pub options: TailOptions,
+}
+
+impl From<LogTail> for TailRequest {
+    fn from(tail: LogTail) -> TailRequest {
+        TailRequest { tail, options: TailOptions::default() }
+    }
 }
 
 /// Runs a query. The first reply is a head; rows or triples follow, then a summary.

@@ -18,13 +18,20 @@ pub struct Additions {
     pub log_spares: BTreeSet<Name>,
     /// `[log] spare_after`: for how long a voter does not respond before a spare replaces it. The default is that of views.
     pub log_spare_after: Option<Duration>,
+    /// `[log] clock_error`: how far the wall clock of a log node may be from the true time. Without it, local reads use no wall clocks.
+    pub clock_error: Option<Duration>,
     /// `[view] compare_every`: the interval at which a view compares its checksums with those of its replicas.
     pub compare_every: Duration,
 }
 
 impl Default for Additions {
     fn default() -> Additions {
-        Additions { log_spares: BTreeSet::new(), log_spare_after: None, compare_every: COMPARE_EVERY }
+        Additions {
+            log_spares: BTreeSet::new(),
+            log_spare_after: None,
+            clock_error: None,
+            compare_every: COMPARE_EVERY,
+        }
     }
 }
 

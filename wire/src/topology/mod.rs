@@ -99,7 +99,8 @@ pub struct Log {
     pub heartbeat: Option<Duration>,
     /// The election timeout: its minimum and maximum. A follower that hears no leader for this long starts an election.
     pub election: Option<(Duration, Duration)>,
-    /// Whether the leader answers linearizable reads without asking the other log nodes. This depends on their clocks.
+    /// `local_reads`, whose old name this field has: whether log nodes answer reads of the latest version without asking one another.
+    /// This depends on their clocks.
     pub read_lease: bool,
     /// The size of a log segment, in MiB.
     pub segment_mib: Option<u32>,

@@ -80,7 +80,7 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>, additions: &mut Addition
             election: log.election,
             segment_mib: log.segment_mib,
             reserve_mib: log.reserve_mib,
-            read_lease: log.read_lease,
+            read_lease: log.local_reads,
             keep: log.keep,
             keep_entries: log.keep_entries,
             hold_bytes: log.hold_bytes,
@@ -130,6 +130,18 @@ impl FromStr for Period {
     }
 }
 
+/// How far a wall clock may be from the true time.
+struct ClockError(Duration);
+
+impl FromStr for ClockError {
+    type Err = String;
+    fn from_str(text: &str) -> Result<Self, String> {
+        let bounds = Duration::from_micros(1)..=Duration::from_secs(1);
+        let error = parse_duration(text).ok().filter(|error| bounds.contains(error));
+        error.map(ClockError).ok_or_else(|| format!("{text:?} is no duration from 1us to 1s, such as 500us or 2ms"))
+    }
+}
+
 fn dns(mut section: Section<'_>) -> Dns {
     let servers = section.list::<SocketAddr>("servers").map(|list| list.value).unwrap_or_default();
     section.end();
@@ -143,7 +155,7 @@ struct LogKeys {
     election: Option<(Duration, Duration)>,
     segment_mib: Option<u32>,
     reserve_mib: Option<u32>,
-    read_lease: bool,
+    local_reads: bool,
     keep: Option<Duration>,
     keep_entries: Option<u64>,
     hold_bytes: Option<u64>,
@@ -156,12 +168,17 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions)
     let longest = section.integer("election_max_ms", 1..=600_000);
     let segment_mib = section.integer("segment_mib", 1..=4096);
     let reserve_mib = section.integer("reserve_mib", 0..=1 << 20);
-    let read_lease = section.boolean("read_lease").is_some_and(|b| b.value);
+    let local_reads = section.boolean("local_reads");
+    let read_lease = section.boolean("read_lease");
+    additions.clock_error = section.optional::<ClockError>("clock_error").map(|error| error.value.0);
     let keep = section.optional::<Period>("keep");
     let keep_entries = section.integer("keep_entries", 0..=1 << 40);
     let hold_gib = section.integer("hold_gib", 1..=1 << 20);
     additions.log_spare_after = section.optional::<Period>("spare_after").map(|period| period.value.0);
 
+    if let (Some(_), Some(old)) = (&local_reads, &read_lease) {
+        faults.add(&old.span, "`read_lease` is the old name of `local_reads`: remove it");
+    }
     if let (Some(heartbeat), Some(shortest)) = (&heartbeat, &shortest)
         && shortest.value <= heartbeat.value
     {
@@ -187,7 +204,7 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>, additions: &mut Additions)
         election,
         segment_mib: segment_mib.map(|mib| mib.value as u32),
         reserve_mib: reserve_mib.map(|mib| mib.value as u32),
-        read_lease,
+        local_reads: local_reads.or(read_lease).is_some_and(|is_on| is_on.value),
         keep: keep.map(|keep| keep.value.0),
         keep_entries: keep_entries.map(|entries| entries.value),
         hold_bytes: hold_gib.map(|gib| gib.value << 30),

@@ -91,7 +91,7 @@ fn fixed_settings(old: &Topology, new: &Topology) -> Vec<(&'static str, bool, &'
     vec![
         ("[log] heartbeat_ms", log.0.heartbeat != log.1.heartbeat, &[Log]),
         ("[log] election_min_ms and election_max_ms", log.0.election != log.1.election, &[Log]),
-        ("[log] read_lease", log.0.read_lease != log.1.read_lease, &[Log]),
+        ("[log] local_reads", log.0.read_lease != log.1.read_lease, &[Log]),
         ("[log] segment_mib", log.0.segment_mib != log.1.segment_mib, &[Log, Api]),
         ("[log] reserve_mib", log.0.reserve_mib != log.1.reserve_mib, &[Log]),
         ("[log] keep", log.0.keep != log.1.keep, &[View, Api]),

@@ -87,7 +87,7 @@ segment_mib = 64
 reserve_mib = 1024
 keep = "1h 30m"
 keep_entries = 5000
-read_lease = true
+local_reads = true
 hold_gib = 100
 [view]
 history = 1000
@@ -454,4 +454,20 @@ fn a_spare_log_node_counts_as_no_voter() {
     let (topology, additions) = super::read::parse(&text, "topology.toml").unwrap();
     assert_eq!(additions.log_spares, [Name::new("spare").unwrap()].into());
     assert_eq!((topology.warnings().len(), additions.warnings(&topology).len()), (1, 0));
+}
+
+#[test]
+fn local_reads_have_an_old_name_and_an_error_of_clocks() {
+    let parse =
+        |keys: &str| read::parse(&small(&format!("[log]\n{keys}")), "t.toml").map_err(|error| error.to_string());
+    let (topology, additions) = parse("read_lease = true\nclock_error = \"500us\"").unwrap();
+    assert_eq!((topology.log.read_lease, additions.clock_error), (true, Some(Duration::from_micros(500))));
+
+    for (keys, advice) in [
+        ("local_reads = true\nread_lease = false", "`read_lease` is the old name of `local_reads`"),
+        ("clock_error = \"0ms\"", "no duration from 1us to 1s"),
+        ("clock_error = \"5\"", "such as 500us or 2ms"),
+    ] {
+        assert!(parse(keys).unwrap_err().contains(advice), "{keys}");
+    }
 }

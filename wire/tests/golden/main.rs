@@ -122,7 +122,7 @@ fn encodings_have_not_changed() {
 #[test]
 fn every_type_of_a_message_has_golden_bytes() {
     /// Types that are part of the samples of other types.
-    const PARTS: [&str; 80] = [
+    const PARTS: [&str; 81] = [
         "Counters",
         "Packets",
         "Room",
@@ -203,6 +203,7 @@ fn every_type_of_a_message_has_golden_bytes() {
         "Action",
         "Withheld",
         "Noticed",
+        "ReadPatterns",
     ];
     let mut missing = Vec::new();
     for source in message_sources() {

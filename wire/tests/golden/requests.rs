@@ -6,6 +6,7 @@ use beam_wire::message::Call;
 use beam_wire::message::api::Outcome;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::contain::ViewPieceOf;
+use beam_wire::message::log::LogTail;
 use beam_wire::message::notice::{Noticed, UnusableGeometries};
 use beam_wire::message::query::{Traversal, Wanted};
 use beam_wire::message::request::*;
@@ -45,6 +46,8 @@ pub fn add(samples: &mut Samples) {
     let bounded = Bounded { position: Position::AtLeast(at), max_age: Duration::from_millis(200) };
     samples.add("one", bounded);
     request(samples, VersionRequest { position: Position::Latest, options: VersionOptions { bounded: Some(bounded) } });
+    let tail = LogTail { linearizable: true, forwarded: false };
+    request(samples, TailRequest { tail, options: TailOptions { trusts_clocks: true } });
     let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };
     let solving = ViewEvaluate { body: body(), at, wanted: Wanted::Result, repeatable: false, options: solving };
     samples.text("ViewEvaluate", "update", hex(&Encoded::of(&solving).bytes()));

@@ -140,7 +140,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("end", ResultChunk::End { facts: 300, plan: vec![] });
             let all =
                 fact::Pattern { subject: None, predicate: None, object: None, graph: fact::GraphPattern::Default };
-            samples.add("reads", ResultChunk::Reads(vec![all]));
+            samples.add("reads", ResultChunk::Rows(beam_wire::message::request::ReadPatterns(vec![all]).into_rows()));
             names::<ViewQuery>(kind)
         }
         Kind::ViewNext => {

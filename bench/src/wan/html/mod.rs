@@ -7,11 +7,12 @@ mod failover;
 mod latency;
 mod loss;
 mod network;
+mod positions;
 mod svg;
 mod tables;
 
 use super::operation::Operation;
-use super::run::{Latency, Network, Run};
+use super::run::{Latency, Network, Run, Setting};
 use super::table::{duration, short};
 use std::fmt::Write;
 use svg::{count, escape};
@@ -22,6 +23,11 @@ const STYLE: &str = include_str!("style.css");
 pub fn page(run: &Run) -> String {
     let profile = escape(&run.profile);
     let mut sections = overview(run);
+    if let Some(first) = run.positions.first() {
+        let key = if run.positions.iter().any(|cost| cost.setting == Setting::Etcd) { etcd::KEY } else { "" };
+        section(&mut sections, "A page at each position", &positions::sentence(first.writes_per_second), key);
+        write!(sections, "<div class=\"grid\">{}</div>", positions::charts(run)).expect("text grows");
+    }
     for in_flight in run.loads() {
         section(&mut sections, &load_title(in_flight), &load_sentence(run, in_flight), latency::KEY);
         write!(sections, "<div class=\"grid\">{}</div>", latency::charts(run, in_flight)).expect("text grows");

@@ -2,7 +2,7 @@
 
 use super::svg::{count, escape};
 use crate::wan::against::{Comparison, FigureRatio};
-use crate::wan::run::{Latency, Network, Run};
+use crate::wan::run::{Latency, Network, PositionCost, Run};
 use crate::wan::table::{plain, short};
 use beam_wire::Name;
 use std::fmt::Write;
@@ -74,6 +74,9 @@ pub fn latencies(run: &Run) -> String {
         let mut own = run.latencies.iter().filter(|latency| latency.in_flight == in_flight);
         html += &shown(&super::load_title(in_flight), &mut own);
     }
+    if !run.positions.is_empty() {
+        html += &details("Positions under steady writes", &positions(run));
+    }
     if !run.etcd.is_empty() {
         html += &details("Beside etcd", &beside_etcd(run));
     }
@@ -86,6 +89,14 @@ pub fn latencies(run: &Run) -> String {
 /// A table that is only shown on request.
 fn details(title: &str, table: &str) -> String {
     format!("<details><summary>{title}</summary><div class=\"card scroll\">{table}</div></details>")
+}
+
+fn positions(run: &Run) -> String {
+    let header = ["position", "from", "look-up, p50, ms", "p99", "page, p50", "write, p50"];
+    let row = |cost: &PositionCost| {
+        [vec![cost.name(), cost.datacenter.to_string()], cost.figures().map(plain).into()].concat()
+    };
+    table(&header, run.positions.iter().map(row))
 }
 
 fn beside_etcd(run: &Run) -> String {

@@ -15,7 +15,7 @@ use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{ResultChunk, ViewNext};
-use beam_wire::message::request::ViewEvaluate;
+use beam_wire::message::request::{ReadPatterns, ViewEvaluate};
 use beam_wire::{CallError, Code, Name, Range, Space, Term, codec, released};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::time::Duration;
@@ -75,12 +75,15 @@ impl Sources {
                                 notice = Some(sent);
                                 continue;
                             }
+                            if let Some(ReadPatterns(patterns)) = ReadPatterns::in_rows(&rows)? {
+                                patterns.iter().for_each(|pattern| reads.record(pattern));
+                                continue;
+                            }
                             for rows in returned.pass(rows)? {
                                 restarts = 0;
                                 out.emit(Event::Rows(rows)).await;
                             }
                         }
-                        Ok(ResultChunk::Reads(patterns)) => patterns.iter().for_each(|pattern| reads.record(pattern)),
                         Ok(ResultChunk::End { facts, mut plan }) => {
                             returned.end()?;
                             plan.iter_mut().take(1).for_each(|root| root.traffic = tally.take_traffic());

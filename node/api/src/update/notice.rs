@@ -119,7 +119,7 @@ impl Updates {
         let search = Box::pin(async {
             let at = match at {
                 SearchAt::Version(version) => version,
-                SearchAt::Latest => self.versions.tail(until).await?,
+                SearchAt::Latest => self.versions.latest(until).await?,
             };
             let is_union = match options.union_default_graph {
                 Some(chosen) => chosen,

@@ -113,7 +113,7 @@ impl Updates {
         asked: Asked<'_>,
         guess: Version,
     ) -> Result<(Snapshot, Planned), CallError> {
-        let mut asking = pin!(self.versions.tail(asked.deadline));
+        let mut asking = pin!(self.versions.latest(asked.deadline));
         let mut planning = self.plan(update, asked, guess).boxed();
         let latest = tokio::select! { biased;
             latest = &mut asking => latest?,

@@ -51,7 +51,7 @@ impl Versions {
                 () = self.ends_are_wanted.notified() => {}
                 () = self.env.sleep_until(last_asked + pause.unwrap_or_default()), if pause.is_some() => {
                     last_asked = self.env.now();
-                    questions.push(self.tail(last_asked + TAIL_TIMEOUT));
+                    questions.push(self.latest(last_asked + TAIL_TIMEOUT));
                 }
             }
         }

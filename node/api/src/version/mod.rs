@@ -20,9 +20,10 @@ mod wait;
 use crate::admit::Admission;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
-use beam_wire::Name;
 use beam_wire::env::Env;
+use beam_wire::{CallError, Name, Version};
 use ends::Ends;
+use futures::future::BoxFuture;
 use latest::Latest;
 use progress::Progress;
 use std::sync::{Arc, Mutex};
@@ -36,7 +37,10 @@ pub(crate) struct Versions {
     log: RemoteLog,
     views: RemoteViews,
     admission: Arc<Admission>,
+    /// The questions of reads, whose answers may rest on clocks.
     latest: Latest,
+    /// The questions that a quorum answers.
+    confirmed: Latest,
     ends: Mutex<Ends>,
     /// Signals that a read wants a shorter age than those before it.
     ends_are_wanted: Notify,
@@ -46,12 +50,15 @@ pub(crate) struct Versions {
 
 impl Versions {
     pub fn new(env: &Env, datacenter: Name, log: RemoteLog, views: RemoteViews, admission: Arc<Admission>) -> Versions {
-        let (clock, asked) = (env.clone(), log.clone());
-        // The answer is linearizable: a quorum confirms each time that the leader still leads.
-        let latest = Latest::new(env, move || {
-            let (log, deadline) = (asked.clone(), clock.now() + resolve::TAIL_TIMEOUT);
-            Box::pin(async move { log.tail(true, deadline).await })
-        });
+        let shared = |ask: for<'a> fn(&'a RemoteLog, Instant) -> BoxFuture<'a, Result<Version, CallError>>| {
+            let (clock, log) = (env.clone(), log.clone());
+            Latest::new(env, move || {
+                let (log, deadline) = (log.clone(), clock.now() + resolve::TAIL_TIMEOUT);
+                Box::pin(async move { ask(&log, deadline).await })
+            })
+        };
+        let latest = shared(RemoteLog::tail_for_reads);
+        let confirmed = shared(|log, deadline| log.tail(true, deadline));
         let (ends, ends_are_wanted, progress) = Default::default();
         Versions {
             env: env.clone(),
@@ -60,6 +67,7 @@ impl Versions {
             views,
             admission,
             latest,
+            confirmed,
             ends,
             ends_are_wanted,
             progress,

@@ -1,6 +1,7 @@
 //! Which version a position means now.
 
 use super::Versions;
+use super::latest::Latest;
 use beam_fanout::position;
 use beam_fanout::position::Uncovered;
 use beam_remote::view::Views;
@@ -41,7 +42,7 @@ impl Versions {
     async fn resolve_later(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
         let _waiting = self.admission.version()?;
         match position {
-            Position::Latest => self.tail(deadline).await,
+            Position::Latest => self.latest(deadline).await,
             Position::Recent => self.recent(deadline).await,
             Position::AtLeast(least) => {
                 let recent = self.recent(deadline).await?;
@@ -93,11 +94,20 @@ impl Versions {
         }
     }
 
-    /// A version that includes everything that was acknowledged before.
+    /// A version that includes everything that was acknowledged before, whatever the clocks of the log nodes show.
     pub(crate) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
+        self.ask_log(&self.confirmed, deadline).await
+    }
+
+    /// The same for a read. With `[log] local_reads` it is local, and wrong clocks can make it a little older.
+    pub(crate) async fn latest(&self, deadline: Instant) -> Result<Version, CallError> {
+        self.ask_log(&self.latest, deadline).await
+    }
+
+    async fn ask_log(&self, questions: &Latest, deadline: Instant) -> Result<Version, CallError> {
         self.check_views()?;
         let asked = self.moment();
-        let tail = self.latest.version(reason_by(self.env.now(), deadline)).await?;
+        let tail = questions.version(reason_by(self.env.now(), deadline)).await?;
         self.check_epoch(tail)?;
         self.progress.log_ends_at(tail, asked.uptime);
         self.ends().add(asked, tail);

@@ -6,10 +6,10 @@ use super::{Appends, REFUSED_PAUSE};
 use crate::error::{LogCallError, stopped};
 use crate::types::LogCommand;
 use beam_remote::log::pipeline::{Class, InFlight};
-use beam_wire::Timestamp;
 use beam_wire::command::Stamp;
 use beam_wire::message::log::Proposal;
-use beam_wire::probe::{Branch, reached};
+use beam_wire::probe::{Branch, Bug, is_planted, reached};
+use beam_wire::{LogIndex, Timestamp};
 use futures::StreamExt;
 use openraft::errors::ClientWriteError;
 use openraft::raft::WriteOption;
@@ -46,7 +46,7 @@ impl Appends {
 
         let appends = self.clone();
         let answering = async move {
-            let mut undecided = Vec::new();
+            let (mut held, mut undecided) = (Vec::new(), Vec::new());
             for (queued, key) in batch {
                 // openraft has stopped, and so does this node.
                 let Some(Ok(answer)) = answers.next().await else { return };
@@ -54,6 +54,9 @@ impl Appends {
                     appends.backlog.settle(key, answer.as_ref().ok().map(|written| written.response));
                 }
                 match answer {
+                    Ok(written) if appends.group.hold.holds(written.response.0) => {
+                        held.push((queued, written.response))
+                    }
                     Ok(written) => queued.answer(Ok(written.response)),
                     // This node is not the leader, or not yet, or no longer: the queue finds the leader.
                     Err(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
@@ -69,9 +72,19 @@ impl Appends {
                 appends.line().pause(appends.group.env.now() + REFUSED_PAUSE);
                 appends.line().put_back(undecided.into_iter());
             }
+            for (queued, index) in held {
+                appends.clone().answer_at_release(queued, index).await;
+            }
         };
         group.env.tasks().serve("log.append.answers", answering).detach();
         Ok(())
+    }
+
+    async fn answer_at_release(self, queued: Queued, index: LogIndex) {
+        if !is_planted(Bug::AckBeforeRelease) {
+            self.group.hold.release_of(index.0).await;
+        }
+        queued.answer(Ok(index));
     }
 
     /// Returns a proposal that must be appended, with its key if it is a bulk entry. One whose copy is in the log gets that index.
@@ -84,7 +97,7 @@ impl Appends {
             None => return Some((queued, Some(key))),
             Some(Copy::Committed(index)) => {
                 reached(Branch::CopyReused);
-                queued.answer(Ok(index));
+                self.group.env.tasks().serve("log.append.copy", self.clone().answer_at_release(queued, index)).detach();
             }
             Some(Copy::Proposed) => {
                 let appends = self.clone();

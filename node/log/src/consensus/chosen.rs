@@ -23,7 +23,7 @@ pub struct Flushed {
 impl Flushed {
     /// The newest entry of the leader itself that this node holds. Up to it, the log of this node is the leader's. Entries of earlier
     /// leaders prove nothing: a later leader may not have them.
-    fn of_leader(&self, vote: &Vote) -> Option<u64> {
+    pub(super) fn of_leader(&self, vote: &Vote) -> Option<u64> {
         let last = self.last.filter(|last| last.committed_leader_id() == &vote.leader_id)?;
         (self.vote == *vote && vote.committed).then_some(last.index)
     }

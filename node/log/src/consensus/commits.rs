@@ -3,7 +3,8 @@
 //! All log nodes tell one another what they have flushed. A follower then knows an entry to be committed as soon as the leader does,
 //! and answers its own clients and readers after one round trip to the leader instead of two.
 //!
-//! Either way an index counts only once the store holds the committed entries up to it, and no others.
+//! Either way an index counts only once the store holds the committed entries up to it, and no others. With
+//! [local reads](crate::local_reads), it must also be released.
 
 use super::chosen::{Flushed, chosen};
 use super::group::Group;
@@ -11,17 +12,17 @@ use super::messages::{HeartbeatBody, encode};
 use super::network::{Network, QUICK};
 use crate::append::queue::Queue;
 use crate::storage::store::LogStore;
-use crate::types::{LogNode, LogTypes, Watch, WatchSender};
+use crate::types::{LogNode, LogTypes, Vote, Watch, WatchSender};
 use beam_wire::env::Task;
 use beam_wire::error::CallError;
-use beam_wire::ids::Name;
+use beam_wire::ids::{LogIndex, Name};
 use beam_wire::message::raft::RaftHeartbeat;
 use beam_wire::probe::{self, Bug, is_planted};
 use beam_wire::quic::CallOptions;
 use openraft::async_runtime::{WatchReceiver, WatchSender as _};
 use openraft::type_config::TypeConfigExt;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The pause before a member is told again that did not listen. It may run an earlier version, which knows no such reports.
@@ -34,15 +35,31 @@ const DISTANT: Duration = Duration::from_millis(2);
 pub(crate) struct Commits {
     group: Group,
     store: LogStore,
-    /// By Raft id, the newest report of each log node.
-    flushed: Mutex<BTreeMap<u64, Flushed>>,
+    reports: Mutex<Reports>,
     newest: WatchSender<Option<u64>>,
+}
+
+#[derive(Default)]
+struct Reports {
+    /// By Raft id, the newest report of each log node.
+    flushed: BTreeMap<u64, Flushed>,
+    released: Option<Released>,
+}
+
+/// What the statements of a leader with local reads say. Such a leader sends no other reports.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Released {
+    pub flushed: Flushed,
+    /// The newest entry whose time has come, although it may not be committed.
+    pub may_release: Option<u64>,
+    /// The newest entry that the leader has released.
+    pub by_leader: Option<u64>,
 }
 
 impl Commits {
     pub fn new(group: Group, store: LogStore) -> Self {
         let (newest, _) = LogTypes::watch_channel(group.committed().map(|id| id.index));
-        Self { group, store, flushed: Mutex::default(), newest }
+        Self { group, store, reports: Mutex::default(), newest }
     }
 
     /// The newest committed index.
@@ -68,20 +85,46 @@ impl Commits {
 
     /// A log node reports what it has flushed.
     pub fn hear(&self, node: u64, report: Flushed) {
+        let mut reports = self.reports();
+        reports.flushed.insert(node, report);
+        self.judge(reports);
+    }
+
+    /// The statements of the leader have said more, or the time of an entry has come.
+    pub fn hear_leader(&self, released: Released) {
+        let mut reports = self.reports();
+        if reports.released.replace(released) != Some(released) {
+            reports.flushed.insert(released.flushed.vote.leader_id.node_id, released.flushed);
+            self.judge(reports);
+        }
+    }
+
+    fn reports(&self) -> MutexGuard<'_, Reports> {
+        self.reports.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn judge(&self, reports: MutexGuard<'_, Reports>) {
         let me = self.group.id();
-        let mut flushed = self.flushed.lock().unwrap_or_else(PoisonError::into_inner);
-        flushed.insert(node, report);
-        let Some(last) = flushed.get(&me).and_then(|own| own.last) else { return };
-        let judged = self.store.with_voters(last, |since, voters| chosen(me, &flushed, since, voters));
-        drop(flushed);
+        let Some(own @ Flushed { vote, last: Some(last) }) = reports.flushed.get(&me).copied() else { return };
+        let mut judged = self.store.with_voters(last, |since, voters| chosen(me, &reports.flushed, since, voters));
+        if let Some(released) = reports.released.filter(|released| released.flushed.vote == vote) {
+            judged = judged.min(released.may_release).max(released.by_leader.min(own.of_leader(&vote)));
+        }
+        drop(reports);
         self.raise(judged);
     }
 
     fn raise(&self, index: Option<u64>) {
+        let index = self.group.hold.limit().map_or(index, |limit| index.min(Some(limit.index)));
         // The simulator is built with optimisation, and must check this, too.
         if cfg!(debug_assertions) || probe::IS_ON {
             let last = self.store.state().last.map(|id| id.index);
             assert!(index <= last, "the log ends before the committed {index:?}");
+        }
+        if probe::is_observed()
+            && let Some((epoch, index)) = self.store.epoch().zip(index)
+        {
+            probe::released(epoch, LogIndex(index));
         }
         self.newest.send_if_modified(|newest| {
             let newer = index > *newest;
@@ -111,6 +154,7 @@ pub(crate) async fn follow(commits: Arc<Commits>) {
         let runs = tokio::select! { biased;
             changed = flushed.changed() => changed.is_ok(),
             changed = committed.changed() => changed.is_ok(),
+            () = commits.group.hold.next_step(), if saved > commits.newest() => true,
             changed = decided.changed(), if is_planted(Bug::CommitBeforeStore) => changed.is_ok(),
         };
         if !runs {
@@ -178,7 +222,9 @@ async fn tell_on_one_stream(group: &Group, network: &Network, id: u64, node: &Na
             group.env.sleep(RETRY_AFTER).await;
             continue;
         }
-        if let Some(point) = flushed.get() {
+        // A member of an earlier version would release held entries on the report of their leader.
+        let is_stated = |vote: &Vote| group.options.local_reads && vote.leader_id.node_id == group.id();
+        if let Some(point) = flushed.get().filter(|point| !is_stated(&point.vote)) {
             let report = Flushed { vote: point.vote, last: point.last_log_id };
             call.send(&encode(&report)).await?;
         }

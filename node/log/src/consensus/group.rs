@@ -5,6 +5,7 @@ use super::machine::Machine;
 use super::options::LogOptions;
 use super::raft_clock::RaftClock;
 use super::timers::Timers;
+use crate::local_reads::hold::Hold;
 use crate::types::{LogId, LogNode, LogTypes};
 use beam_wire::env::{Env, Watched};
 use beam_wire::ids::Name;
@@ -24,6 +25,8 @@ pub(crate) struct Group {
     pub clock: RaftClock,
     /// The heartbeat that the timers would have without queues on the links, if they follow those.
     pub usual_heartbeat: Arc<Watched<Option<Duration>>>,
+    /// The entries that this node holds as a leader.
+    pub hold: Arc<Hold>,
     /// See [`Group::committed`].
     pub committed: watch::Receiver<Option<LogId>>,
 }

@@ -6,6 +6,7 @@
 
 use super::link_probe::Examination;
 use super::succession::Missed;
+use crate::local_reads::messages::Renewal;
 use crate::storage::format::raft_state::{StoredConfig, StoredLogId, StoredMembers, StoredVote};
 use crate::types::{Entry, LogCommand, LogId, LogTypes, SnapshotData, SnapshotMeta, Vote};
 use beam_wire::codec::{self, DecodeError};
@@ -67,9 +68,9 @@ pub enum HeartbeatBody {
     Position,
     /// The sender no longer hears the leader. The answer is empty.
     Missed(Missed),
-    /// Retired, and refused: a leader of an earlier version would trust the promise for as long as its own timers say.
+    /// Retired, and refused: a leader of version 0.1.0 asks for a read lease.
     Lease(#[serde(with = "form")] Vote),
-    /// The leader of this vote asks for a [`super::lease::Promise`], which is the answer.
+    /// Retired, and refused: a leader of version 0.2.0 does.
     Promise(#[serde(with = "form")] Vote),
     /// The sender's proposals get no answer from this leader ([`super::stall`]). The answer is empty.
     Stalled,
@@ -79,6 +80,10 @@ pub enum HeartbeatBody {
     Examine(Examination),
     /// The answer is the load and the round trips of the receiver ([`super::demand::Demand`]).
     Demand,
+    /// The answer is a [`Promise`](crate::local_reads::messages::Promise).
+    Renew(Renewal),
+    /// [Statements](crate::local_reads::messages::Statement) of the leader of this vote follow, one item each. None is answered.
+    Statements(#[serde(with = "form")] Vote),
 }
 
 /// The answer to [`HeartbeatBody::Ask`]. Unlike the answers of a pipe, it does not repeat the ids of the request.

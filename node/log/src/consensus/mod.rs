@@ -18,7 +18,6 @@ pub(crate) mod hung_disk;
 pub(crate) mod layout;
 pub(crate) mod leader_placement;
 pub(crate) mod leadership;
-pub(crate) mod lease;
 pub(crate) mod link_probe;
 mod lost_leaders;
 pub(crate) mod machine;

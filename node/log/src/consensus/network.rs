@@ -15,6 +15,7 @@ use super::messages::{
 use super::raft_clock;
 use super::search;
 use super::votes::Accepted;
+use crate::local_reads::hold::Hold;
 use crate::membership::witness;
 use crate::membership::witness::Witness;
 use crate::storage::store::LogStore;
@@ -74,6 +75,7 @@ struct Shared {
     store: LogStore,
     lineage: Watch<Option<Lineage>>,
     witness: Witness,
+    hold: Arc<Hold>,
     /// Why each sender was refused last.
     refused: Mutex<BTreeMap<Name, Misdirected>>,
     /// Whether this node stands for election as the successor of a silent leader, and not because that hands over.
@@ -114,6 +116,7 @@ impl Network {
         let succeeds = AtomicBool::new(false);
         let witness = Witness::new(env.clone(), store.clone());
         let shared = Shared {
+            hold: Arc::new(Hold::new(&env)),
             env,
             cluster,
             me,
@@ -135,6 +138,19 @@ impl Network {
     /// What decides whether this node may exchange Raft messages at all.
     pub(crate) fn witness(&self) -> &Witness {
         &self.shared.witness
+    }
+
+    /// The entries of which no member may hear yet that they are committed.
+    pub(crate) fn hold(&self) -> &Arc<Hold> {
+        &self.shared.hold
+    }
+
+    /// A request as a member may see it.
+    fn without_held_commits(&self, mut request: AppendEntriesRequest<LogTypes>) -> AppendEntriesRequest<LogTypes> {
+        if let Some(limit) = self.shared.hold.limit() {
+            request.leader_commit = request.leader_commit.min(Some(limit));
+        }
+        request
     }
 
     /// Whether DNS, or else the topology, names a node.
@@ -303,6 +319,7 @@ impl Client {
         request: AppendEntriesRequest<LogTypes>,
         within: Duration,
     ) -> Result<AppendResult<LogTypes>, CallError> {
+        let request = self.network.without_held_commits(request);
         let (span, body) = (Span::of(&request), encode(&HeartbeatBody::Ask(request)));
         let answer = self.ask(within, |envelope| RaftHeartbeat { envelope, body }).await?;
         Ok(codec::decode::<HeartbeatAnswer>(&answer.0)?.result(span)?)
@@ -515,12 +532,12 @@ impl Client {
         let peer = self.network.peer(&self.node, Lane::Raft).await?;
         let open = RaftPipe { envelope: self.envelope(), body: RaftBytes(READS_HINTS.into()) };
         let (mut items, replies) = peer.call(&open, CallOptions::default()).await?.split();
-        let node = self.node.clone();
+        let (node, network) = (self.node.clone(), self.network.clone());
         let writing = async move {
             let sent: Result<(), CallError> = async {
-                items.send(&first.encode()).await?;
+                items.send(&network.without_held_commits(first).encode()).await?;
                 while let Some(request) = input.next().await {
-                    items.send(&request.encode()).await?;
+                    items.send(&network.without_held_commits(request).encode()).await?;
                 }
                 items.finish().await
             }

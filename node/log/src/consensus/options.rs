@@ -40,8 +40,10 @@ pub struct LogOptions {
     pub topology: Option<LiveTopology>,
     /// The timers that the topology sets. The others are derived from the measured round trips: see [`super::timers`].
     pub timer_settings: TimerSettings,
-    /// Whether the leader answers linearizable reads without asking the others: see [`super::lease`].
-    pub read_lease: bool,
+    /// Whether log nodes answer reads of the latest version without asking one another.
+    pub local_reads: bool,
+    /// How far the wall clock may be from the true time (default: it is not used for local reads). `topology` replaces it.
+    pub clock_error: Option<Duration>,
     /// The interval of one-way keepalives that this node expects of a leader. As leader it may send them more often.
     pub keepalive: Duration,
     /// Every proposal is answered within this time, if only with an error (default: 5 s).
@@ -75,7 +77,8 @@ impl LogOptions {
             members,
             topology: None,
             timer_settings: TimerSettings::default(),
-            read_lease: false,
+            local_reads: false,
+            clock_error: None,
             keepalive: Timers::default().keepalive,
             append_timeout: Duration::from_secs(5),
             queue_bytes_max: 64 << 20,
@@ -91,6 +94,10 @@ impl LogOptions {
     /// The log nodes of the topology except this one.
     pub(crate) fn others(&self) -> Vec<LogNode> {
         self.layout().log_nodes.into_iter().filter(|member| member.node != self.node).collect()
+    }
+
+    pub(crate) fn clock_error(&self) -> Option<Duration> {
+        self.topology.as_ref().map_or(self.clock_error, |topology| topology.additions().clock_error)
     }
 
     /// A follower misses a leader after this silence, unless the leader is known to pause for longer.

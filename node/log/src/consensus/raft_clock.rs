@@ -6,7 +6,7 @@
 //! sleep or a timeout that has begun keeps its real length.
 //!
 //! Raft's safety does not depend on the speed of any clock, and no other node sees this one.
-//! [Read leases](super::lease) are counted in real time.
+//! The promises of [local reads](crate::local_reads) are counted in real time.
 
 use super::timers::Timers;
 use beam_wire::env::Env;

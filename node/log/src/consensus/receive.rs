@@ -7,7 +7,6 @@ use super::group::Group;
 use super::heartbeat::UNHEARD;
 use super::leader_placement::abstains;
 use super::leadership::Leadership;
-use super::lease::Promises;
 use super::link_probe::{self, Examination};
 use super::messages::{Form, HeartbeatAnswer, HeartbeatBody, READS_HINTS, SnapshotBody, Span, VoteBody, encode};
 use super::network::Network;
@@ -15,6 +14,7 @@ use super::read_index::position;
 use super::succession::Succession;
 use super::transfer::Transfers;
 use crate::identity::Identity;
+use crate::local_reads::member::Member;
 use crate::membership::witness;
 use crate::storage::read_budget::{entry_bytes, is_data};
 use crate::storage::store::LogStore;
@@ -52,7 +52,7 @@ pub(crate) struct Receive {
     pub transfers: Arc<Transfers>,
     pub commits: Arc<Commits>,
     pub succession: Arc<Succession>,
-    pub promises: Arc<Promises>,
+    pub member: Arc<Member>,
     pub identity: Arc<Identity>,
     pub requests: Arc<demand::Requests>,
 }
@@ -74,13 +74,7 @@ impl Receive {
 
     pub async fn vote(&self, mut call: Handle<RaftVote>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
-        let request = codec::decode(&call.request.body.0)?;
-        if let (VoteBody::Succession(_), Some(vote)) = (&request, self.store.vote())
-            && let Err(left) = self.promises.end(vote)
-        {
-            return Err(CallError::elsewhere(Code::NotLeader, format!("no other leader was promised for {left:?}")));
-        }
-        let answer = match request {
+        let answer = match codec::decode(&call.request.body.0)? {
             VoteBody::Vote(candidacy) | VoteBody::Succession(candidacy) => {
                 self.group.raft.vote(candidacy.request(self.store.vote())).await
             }
@@ -176,22 +170,15 @@ impl Receive {
                 Some(position) => call.reply(&encode(&position)).await,
                 None => Err(CallError::elsewhere(Code::Unavailable, "this log node has never voted")),
             },
-            HeartbeatBody::Lease(_) => {
+            HeartbeatBody::Lease(_) | HeartbeatBody::Promise(_) => {
                 Err(CallError::elsewhere(Code::Unavailable, "a leader of an earlier version gets no read lease"))
             }
-            HeartbeatBody::Promise(vote) => {
-                if !self.group.options.read_lease {
-                    return Err(CallError::elsewhere(Code::Unavailable, "this log node has no read leases"));
+            HeartbeatBody::Renew(renewal) => call.reply(&encode(&self.member.promise(renewal))).await,
+            HeartbeatBody::Statements(vote) => {
+                while let Some(statement) = call.item().await? {
+                    self.member.hear(&call.request.envelope.from, vote, codec::decode(&statement.0)?);
                 }
-                // The promise must follow openraft's answer: then it has not voted for another leader before.
-                let answer = self.group.raft.append_entries(keepalive(vote)).await.map_err(stopped)?;
-                self.leadership.heard_leader(&vote);
-                let promise = match answer {
-                    Err(AppendError::HigherVote(_)) => None,
-                    _ => self.promises.give(vote),
-                };
-                let left = || CallError::elsewhere(Code::NotLeader, format!("{vote} was replaced"));
-                call.reply(&encode(&promise.ok_or_else(left)?)).await
+                Ok(())
             }
             HeartbeatBody::Missed(report) => {
                 self.succession.hear(call.request.envelope.from_raft_id, report);

@@ -13,7 +13,6 @@
 use super::group::Group;
 use super::leader_placement::abstains;
 use super::leadership::{Hearing, Leadership};
-use super::lease::Promises;
 use super::messages::{HeartbeatBody, encode, form};
 use super::network::Network;
 use super::quorum::is_majority;
@@ -58,7 +57,6 @@ pub(crate) struct Succession {
     leadership: Arc<Leadership>,
     transfers: Arc<Transfers>,
     superseded: Arc<Superseded>,
-    promises: Arc<Promises>,
     state: Mutex<State>,
 }
 
@@ -78,9 +76,8 @@ impl Succession {
         leadership: Arc<Leadership>,
         transfers: Arc<Transfers>,
         superseded: Arc<Superseded>,
-        promises: Arc<Promises>,
     ) -> Self {
-        Self { group, network, store, leadership, transfers, superseded, promises, state: Mutex::default() }
+        Self { group, network, store, leadership, transfers, superseded, state: Mutex::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -114,13 +111,12 @@ impl Succession {
             tracing::info!(
                 "a majority of the voters misses the leader, this node after {patience:.0?}: it stands for election"
             );
-            let Group { env, raft, clock, .. } = self.group.clone();
-            let promises = self.promises.clone();
+            let Group { raft, clock, .. } = self.group.clone();
+            let store = self.store.clone();
             self.network.set_succeeds(true);
             let stand = async move {
-                while let Err(left) = promises.end(own.vote) {
-                    env.sleep(left).await;
-                }
+                // Its vote would wait for that anyway, while the timer of the election ran.
+                store.end_promises(own.vote).await;
                 let transfer = TransferLeaderRequest::new(own.vote, chosen, own.last);
                 if let Err(e) = clock.scope(raft.handle_transfer_leader(transfer)).await {
                     tracing::debug!("no election: {e}");
@@ -191,12 +187,6 @@ pub(crate) async fn run(succession: Arc<Succession>) {
         }
         if leadership.silence() > group.timers().election_max * LEASES {
             env.sleep(group.timers().election_max).await;
-            continue;
-        }
-        // The successor asks for each vote only once, and a promise would refuse it.
-        let promised = succession.promises.left(vote);
-        if !promised.is_zero() {
-            env.sleep(promised).await;
             continue;
         }
         succession.report(vote);

@@ -172,11 +172,6 @@ impl Timers {
         }
     }
 
-    /// For how long a voter promises to elect no other leader: shorter than it takes to replace one.
-    pub(super) fn promise(&self) -> Duration {
-        self.election_max / 2
-    }
-
     /// The timers that do not fit the round trips to the voters.
     pub fn warnings(&self, voters: &BTreeMap<Name, Duration>) -> Vec<TimerWarning> {
         let Some((node, longest)) = voters.iter().max_by_key(|(_, round_trip)| **round_trip) else {

@@ -77,6 +77,8 @@ impl Transfers {
             (metrics.id, node.map_or(format!("{to:x}"), |node| node.to_string()))
         };
         tracing::info!("transferring leadership to {name}");
+        // Writes would otherwise wait until the promises of the voters have ended.
+        let _pause = self.group.hold.pause().await;
         self.begin(to);
         let stopped = |e| CallError::elsewhere(Code::Unavailable, format!("this log node has stopped: {e}"));
         raft.trigger().transfer_leader(to).await.map_err(stopped)?;

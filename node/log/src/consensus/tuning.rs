@@ -9,11 +9,9 @@
 
 use super::group::Group;
 use super::leadership::Leadership;
-use super::lease::Promises;
 use super::network::Network;
 use super::round_trips;
 use super::timers::{TimerProblem, TimerSettings, TimerWarning, Timers};
-use beam_disk::Disk;
 use beam_wire::env::Watched;
 use beam_wire::ids::Name;
 use std::collections::{BTreeMap, VecDeque};
@@ -36,8 +34,6 @@ pub(crate) struct Tuning {
     pub group: Group,
     pub network: Network,
     pub leadership: Arc<Leadership>,
-    pub promises: Arc<Promises>,
-    pub disk: Arc<dyn Disk>,
     pub warnings: Arc<TimerWarnings>,
 }
 
@@ -70,7 +66,7 @@ impl Tuning {
             let longest = queued.iter().map(|(_, round_trip)| *round_trip).max();
             let wanted = longest.map_or(usual, |longest| timers_for(with_headroom(longest)));
             if is_worth_a_change(group.timers(), wanted) {
-                self.change(wanted).await;
+                self.change(wanted);
             }
         }
     }
@@ -102,19 +98,9 @@ impl Tuning {
         }
     }
 
-    /// Puts other timers in force.
-    ///
-    /// [Read leases](super::lease) need two things of each promise: that openraft refuses other candidates for as long,
-    /// and that the disk has at least its length, for a restart. Both hold after each step here. Timers and the
-    /// recorded length shrink only when all longer promises have ended, and promises grow only after those two have.
-    ///
-    /// No other node needs to know, whatever its release. A leader trusts each promise for the length that the promise
-    /// states, and one so old that it would count by its own timers gets none. The interval of keepalives stays the
-    /// same.
-    async fn change(&self, timers: Timers) {
-        let Group { env, options, clock, .. } = &self.group;
-        self.promises.shorten(timers.promise()).await;
-
+    /// Puts other timers in force. No other node needs to know, since the interval of keepalives stays the same.
+    fn change(&self, timers: Timers) {
+        let Group { env, clock, .. } = &self.group;
         clock.set_timers(env, timers);
         self.leadership.set_pause_max(timers.election_max);
         tracing::info!(
@@ -122,12 +108,6 @@ impl Tuning {
             timers.heartbeat.as_millis(),
             timers.election_max.as_millis()
         );
-
-        if options.read_lease
-            && let Err(error) = self.promises.record(&self.disk, timers.promise()).await
-        {
-            tracing::warn!("cannot save the new length of read leases, so they do not grow: {error}");
-        }
     }
 }
 

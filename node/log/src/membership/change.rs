@@ -117,6 +117,8 @@ impl Changes {
             return Ok(false);
         }
         tracing::info!("changing the members of the log: {change}");
+        // New voters alone could elect a leader while a statement lasts that only the old ones have promised to keep.
+        let _pause = self.group().hold.pause().await;
         let unchanged = [Precondition::LastMembershipLogId { last_membership_log_id }];
         match raft.change_membership_if(change, former == FormerVoters::Learn, unchanged).await {
             Ok(_) => Ok(true),

@@ -1,5 +1,5 @@
-//! The file `promise`: for how long this node promises a leader to elect no other. The next start waits that long, whatever
-//! its own timers are.
+//! The file `promise`: for how long this node may promise a leader to elect no other. The next start waits that long, whatever
+//! its own settings are.
 
 use super::error::StoreError;
 use super::marker_file::MarkerFile;

@@ -5,6 +5,7 @@
 
 mod entry_cache;
 mod memberships;
+pub(crate) mod promises;
 mod raft_storage;
 mod scan;
 mod segment_reader;
@@ -100,6 +101,7 @@ impl LogStore {
             purged: metadata.purged,
             committed: metadata.committed,
             vote: metadata.vote,
+            promises: Default::default(),
             epoch: metadata.epoch,
             machine: metadata.machine,
             segments: queue.segments().to_vec(),

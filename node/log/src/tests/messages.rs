@@ -5,6 +5,7 @@ use crate::consensus::messages::{
 };
 use crate::consensus::read_index::{Leads, Position};
 use crate::consensus::succession::Missed;
+use crate::local_reads::messages::{Echo, ProcessTime, Promise, Reading, Renewal, Statement, WallTime};
 use crate::types::{Course, Entry, LogCommand, LogId, LogTypes, SnapshotData, SnapshotMeta, StoredMembership, Vote};
 use beam_wire::codec;
 use beam_wire::ids::{Epoch, Origin};
@@ -16,6 +17,7 @@ use openraft::raft::{
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::time::Duration;
 
 fn id(index: u64) -> LogId {
     LogId::new(vote(3).leader_id, index)
@@ -23,6 +25,26 @@ fn id(index: u64) -> LogId {
 
 fn vote(term: u64) -> Vote {
     Vote::new_committed(term, 7)
+}
+
+fn ms(ms: u64) -> Duration {
+    Duration::from_millis(ms)
+}
+
+fn process_time() -> ProcessTime {
+    ProcessTime { process: 5, steady: ms(2000) }
+}
+
+fn statement() -> Statement {
+    Statement {
+        clock: Reading { steady: ms(1000), wall: Some(WallTime { unix: ms(9000), error: ms(1) }) },
+        last: 8,
+        release: ms(1050),
+        until: ms(1060),
+        flushed: Some(id(7)),
+        released: Some(6),
+        echo: Some(Echo { sent: process_time(), heard: ms(990) }),
+    }
 }
 
 /// The bytes of a message, which must read back as the same.
@@ -92,6 +114,10 @@ fn raft_messages_keep_their_bytes() {
             transferred(Err(TransferLeaderError::LogNotFlushed { expected: Some(id(8)), actual: None })),
         ),
         ("append_conflict_with_hint", appended(conflict(Some(ConflictHint::new(vec![id(1), id(3)]))))),
+        ("renew", own(HeartbeatBody::Renew(Renewal { vote: vote(3), lasts: ms(150) }))),
+        ("renewed", own(Promise { clock: process_time(), lasts: ms(150), lag: Some(ms(40)) })),
+        ("statements", own(HeartbeatBody::Statements(vote(3)))),
+        ("statement", own(statement())),
     ];
     let found = samples.map(|(name, bytes)| format!("{name} {}", hex(&bytes.0)));
     let stored = include_str!("../../../../tests/compat/raft/messages.txt").lines();

@@ -7,6 +7,7 @@ use beam_wire::error::{CallError, Code, Retry};
 use beam_wire::ids::{Name, Version};
 use beam_wire::message::Call;
 use beam_wire::message::log::{LogInfo, LogPlace, LogTail, Place};
+use beam_wire::message::request::TailRequest;
 use beam_wire::quic::directory::NodeAddress;
 use beam_wire::quic::{Lane, Peer};
 use futures::StreamExt;
@@ -138,7 +139,7 @@ impl RemoteLog {
     }
 
     /// The first answer to a question that may be asked twice: when a log node is slower than the hedge delay, all others are asked as well.
-    pub(super) async fn ask_tail(&self, call: &LogTail, deadline: Instant) -> Result<Version, CallError> {
+    pub(super) async fn ask_tail(&self, call: &TailRequest, deadline: Instant) -> Result<Version, CallError> {
         let mut reason = no_log_node();
         loop {
             match self.env.timeout_at(deadline, self.ask_round(call, deadline, &mut reason)).await {
@@ -152,7 +153,7 @@ impl RemoteLog {
     /// Asks one node after another until one answers. Returns none when all have refused, and keeps the best reason.
     async fn ask_round(
         &self,
-        call: &LogTail,
+        call: &TailRequest,
         deadline: Instant,
         reason: &mut CallError,
     ) -> Option<Result<Version, CallError>> {
@@ -189,7 +190,7 @@ impl RemoteLog {
             };
             match answer {
                 Ok(version) => {
-                    if call.linearizable {
+                    if call.tail.linearizable {
                         self.known().took(self.env.now() - since);
                     }
                     round.slower_than(number).for_each(|slower| self.eject(&nodes[slower].node));

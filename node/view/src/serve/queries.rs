@@ -19,6 +19,7 @@ use beam_wire::env::{Control, Size};
 use beam_wire::message::Call;
 use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};
 use beam_wire::message::query::{Estimate, ResultChunk, ViewEstimate};
+use beam_wire::message::request::ReadPatterns;
 use beam_wire::message::request::{FragmentReply, FragmentRequest, ViewEvaluate};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Name, Range, Space};
@@ -141,7 +142,7 @@ impl ViewService {
                             out.emit(ResultChunk::Rows(notice.into_rows().into())).await;
                         }
                         if solves_update {
-                            out.emit(ResultChunk::Reads(summary.reads.patterns())).await;
+                            out.emit(ResultChunk::Rows(ReadPatterns(summary.reads.patterns()).into_rows())).await;
                         }
                         ResultChunk::End { facts: summary.facts, plan: summary.plan }
                     }

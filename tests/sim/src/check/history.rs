@@ -343,6 +343,9 @@ impl Check<'_> {
     fn ages(&mut self) {
         for Read { call, max_age, version, .. } in &self.history.reads {
             let Some(max_age) = *max_age else { continue };
+            if self.recorder.excuses_stale_read(call.began.saturating_sub(max_age), call.ended) {
+                continue;
+            }
             let is_missed = |write: &&Write| match write.outcome {
                 Outcome::Committed(own) | Outcome::CommittedBy(own) => {
                     own.epoch == version.epoch && own > *version && write.call.ended + max_age < call.began
@@ -378,8 +381,11 @@ impl Check<'_> {
                 .map(|read| (read.position, (&read.call, read.version, "a query of the latest version is answered")))
         };
         let mut ended: Vec<_> = writes.clone().chain(reads().map(|(_, read)| read)).collect();
-        let mut ordered: Vec<_> =
-            writes.chain(reads().filter(|(position, _)| *position == Position::Latest).map(|(_, read)| read)).collect();
+        let must_be_fresh = |position: Position, call: &Call| {
+            position == Position::Latest && !self.recorder.excuses_stale_read(call.began, call.ended)
+        };
+        let fresh_reads = reads().filter(|(position, (call, ..))| must_be_fresh(*position, call));
+        let mut ordered: Vec<_> = writes.chain(fresh_reads.map(|(_, read)| read)).collect();
         ended.sort_by_key(|(call, ..)| call.ended);
         ordered.sort_by_key(|(call, ..)| call.began);
         let (mut ended, mut newest) = (ended.into_iter().peekable(), BTreeMap::<Epoch, (Version, &Call)>::new());

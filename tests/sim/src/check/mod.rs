@@ -19,8 +19,8 @@ use std::time::Duration;
 pub enum Checker {
     /// All readers get the same entry at an index.
     OneLog,
-    /// While a leader holds a read lease, no reader has got an entry after the end of its log.
-    Leases,
+    /// While a log node would read at an index without asking another, none has released a later one.
+    LocalReads,
     /// Each answer and each change set is that of the model at its version.
     Answers,
     /// A write has the effect that it would have alone at its version, and versions follow real time.

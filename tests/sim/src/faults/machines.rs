@@ -1,9 +1,10 @@
-//! Faults of processes, power, processors and clocks.
+//! Faults of processes, power and processors.
 
 use super::Fault;
 use crate::scenario::Kind;
 use crate::site::{Machine, names};
 use beam_disk::sim::Loss;
+use beam_wire::Role;
 use beam_wire::env::sim::Work;
 use futures::future::join_all;
 use std::rc::Rc;
@@ -96,12 +97,17 @@ pub async fn slow_down(fault: &Fault<'_>) {
     machine.host.set_work(machine.settings.work);
 }
 
-/// The wall clock jumps, at times beyond the validity of all certificates, and later jumps back.
-pub async fn shift_clock(fault: &Fault<'_>) {
-    let machine = fault.site.victim(&fault.chance).await;
-    let by_ms = fault.chance.scaled(100..=100 * 86_400_000) as i64 * fault.chance.pick(&[-1, 1]);
-    fault.fire(format!("{} by {by_ms} ms", machine.name));
-    machine.host.shift_clock(by_ms);
-    fault.last().await;
-    machine.host.shift_clock(-by_ms);
+/// An operator changes `[log] local_reads`, and restarts one log node after the other, whether the one before is back or not.
+pub async fn switch_local_reads(fault: &Fault<'_>) {
+    let Fault { site, event, .. } = fault;
+    site.edit_topology(|topology| topology.log.read_lease ^= true);
+    fault.fire(if site.topology().log.read_lease { "on" } else { "off" });
+
+    let machines = site.machines_that(|machine| machine.has(Role::Log));
+    for machine in &machines {
+        if !site.is_healed() {
+            machine.stop();
+        }
+        site.outlast(event.lasts / machines.len() as u32).await;
+    }
 }

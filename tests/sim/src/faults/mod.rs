@@ -2,6 +2,7 @@
 //!
 //! Faults know nothing of one another, so any of them overlap. The one exception is [`Kind::OlderDisk`].
 
+mod clocks;
 mod disks;
 mod machines;
 mod network;
@@ -35,7 +36,10 @@ pub async fn inject(site: &Site, event: &Event) {
         Kind::PowerCut | Kind::DatacenterPowerCut | Kind::Blackout => machines::cut_power(&fault).await,
         Kind::Pause => machines::pause(&fault).await,
         Kind::SlowNode => machines::slow_down(&fault).await,
-        Kind::ClockJump => machines::shift_clock(&fault).await,
+        Kind::LocalReadsSwitched => machines::switch_local_reads(&fault).await,
+        Kind::ClockJump | Kind::ClockOffset => clocks::shift(&fault).await,
+        Kind::ClockDrifts => clocks::drift(&fault).await,
+        Kind::ClockStops => clocks::stop(&fault).await,
         Kind::SlowDisk | Kind::HungDisk => disks::delay(&fault).await,
         Kind::FailingDisk => disks::fail(&fault).await,
         Kind::NoDescriptors => disks::refuse_opens(&fault).await,

@@ -48,7 +48,7 @@ kinds! {
         Restart, Kill, PowerCut, PowerCutAfterKill, DatacenterPowerCut, Blackout, Pause, SlowNode, ClockJump,
         SlowDisk, HungDisk, FailingDisk, FullDisk, WipedDisk, BitRot, OlderDisk,
         NodeCutOff, DatacenterCutOff, LeaderCutOff, LinkCut, Split, RandomCuts, LossBursts, Duplicates, FullQueues,
-        DnsFailure, DnsLies, LargePacketsLost, NoDescriptors;
+        DnsFailure, DnsLies, LargePacketsLost, NoDescriptors, ClockOffset, ClockDrifts, ClockStops, LocalReadsSwitched;
     operations:
         Truncate, Verify, MoveLeader, Drain, AddVoter, RemoveVoter, Repartition, Backup, Upgrade, RenewCertificates,
         LostMajority, LostLogDisks, Restore;

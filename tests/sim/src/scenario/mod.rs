@@ -29,6 +29,8 @@ pub struct Scenario {
     pub topology: Topology,
     /// The fraction of packets that are always lost between datacenters.
     pub loss: f64,
+    /// The greatest error of the wall clocks, if log nodes are told so.
+    pub clock_error: Option<Duration>,
     /// For how long events happen.
     pub length: Duration,
     pub events: Vec<Event>,
@@ -92,6 +94,7 @@ impl Scenario {
         let last_loss = if is_at_once { LastLoss::AtOnce } else { LastLoss::AtRest };
         Scenario {
             seed,
+            clock_error: draw_clock_error(seed),
             loss: chance.pick(&[0.0, 0.0, 0.0, 0.0, 0.001, 0.01]),
             length,
             planned: events.iter().map(|event| event.kind).collect(),
@@ -117,6 +120,7 @@ impl Scenario {
         let length = chance.ms(200_000..=900_000);
         Scenario {
             seed,
+            clock_error: draw_clock_error(seed),
             loss: 0.0,
             length,
             events: vec![Event { number: 0, kind: Kind::Wear, at: Duration::ZERO, lasts: length }],
@@ -140,6 +144,7 @@ impl Scenario {
         let topology = topology::one_node_in_each(if planned.contains(&Kind::RecoverWithBackup) { 3 } else { 1 });
         Scenario {
             seed,
+            clock_error: draw_clock_error(seed),
             loss: 0.0,
             length,
             events,
@@ -171,6 +176,11 @@ impl Scenario {
     }
 }
 
+fn draw_clock_error(seed: u64) -> Option<Duration> {
+    let chance = Chance::new(seed, "the error of clocks");
+    chance.one_in(2).then(|| chance.ms(1..=20))
+}
+
 fn draw_fragile(seed: u64, topology: &Topology, role: Role) -> Name {
     let nodes = Vec::from_iter(topology.nodes_with(role));
     Chance::new(seed, &format!("the fragile {role}")).pick(&nodes).name.clone()
@@ -195,7 +205,10 @@ impl fmt::Display for Scenario {
             count(Role::Api)
         )?;
         if topology.log.read_lease {
-            write!(f, "read leases; ")?;
+            match self.clock_error {
+                Some(error) => write!(f, "local reads, with clocks within {error:?}; ")?,
+                None => write!(f, "local reads; ")?,
+            }
         }
         if self.has_databases {
             write!(f, "three databases; ")?;

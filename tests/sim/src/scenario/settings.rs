@@ -17,6 +17,10 @@ pub struct Settings {
     pub sizes: Sizes,
     pub work: Work,
     pub log_disk: SimDiskOptions,
+    /// The speed of the steady clock. Those of two machines differ by less than 1 %.
+    pub clock_speed: f64,
+    /// The error of the wall clock, within that of the scenario.
+    pub clock_offset_ms: i64,
     /// The longest election timeout, unless the node derives it from the round trips.
     election: Option<Duration>,
     segment_bytes: u64,
@@ -35,7 +39,11 @@ impl Settings {
     pub fn draw(scenario: &Scenario, node: &Name) -> Settings {
         let chance = Chance::new(scenario.seed, node.as_str());
         let sizes = draw_sizes(scenario.seed, node, Size::ALL);
+        let clocks = Chance::new(scenario.seed, &format!("the clocks of {node}"));
+        let error_ms = scenario.clock_error.unwrap_or_default().as_millis() as i64;
         Settings {
+            clock_speed: clocks.pick(&[0.9951, 0.9999, 1.0, 1.0001, 1.0049]),
+            clock_offset_ms: clocks.pick(&[-error_ms, -error_ms / 2, 0, error_ms / 2, error_ms]),
             sizes: if scenario.refuses_cuts { sizes.with(Size::CutRows, 1) } else { sizes },
             work: Work { usual: chance.ms(1..=20), aside: chance.ms(20..=2000) },
             log_disk: SimDiskOptions {

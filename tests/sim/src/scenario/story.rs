@@ -3,7 +3,7 @@
 //! What a seed does changes with every packet that the product sends differently. A story makes its aim so frequent
 //! that one of a few seeds reaches it, whatever those packets are.
 
-use super::{Event, Kind, LastLoss, Program, Scenario, draw_fragile, topology};
+use super::{Event, Kind, LastLoss, Program, Scenario, draw_clock_error, draw_fragile, topology};
 use crate::chance::Chance;
 use crate::work::Job;
 use crate::{by_name, counters};
@@ -31,7 +31,8 @@ pub struct Story {
     #[serde(default)]
     roles: topology::Roles,
     history: Option<NonZero<u64>>,
-    read_lease: Option<bool>,
+    local_reads: Option<bool>,
+    clock_error_ms: Option<NonZero<u32>>,
     #[serde(default)]
     indexes: bool,
     #[serde(default)]
@@ -142,8 +143,8 @@ impl Story {
         let voters = self.voters.unwrap_or(3);
         let partitions = self.partitions.map_or(1, NonZero::get);
         let mut topology = topology::smallest(voters, partitions.into(), self.roles, &Chance::new(seed, "topology"));
-        if let Some(read_lease) = self.read_lease {
-            topology.log.read_lease = read_lease;
+        if let Some(local_reads) = self.local_reads {
+            topology.log.read_lease = local_reads;
         }
 
         let mut programs = Vec::new();
@@ -156,6 +157,7 @@ impl Story {
 
         Scenario {
             seed,
+            clock_error: self.clock_error_ms.map(milliseconds).or(draw_clock_error(seed)),
             loss: 0.0,
             length,
             events: events.collect(),

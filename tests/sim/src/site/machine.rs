@@ -64,6 +64,8 @@ impl Machine {
             changed: Notify::new(),
         };
         machine.host.set_work(machine.settings.work);
+        machine.host.set_clock_speed(machine.settings.clock_speed);
+        machine.host.shift_clock(machine.settings.clock_offset_ms);
         machine.wipe_log(site);
         machine
     }

@@ -1,8 +1,10 @@
 //! The network between the machines, under disturbances that overlap and end in any order.
 
 use super::{Machine, Site};
+use crate::chance::Chance;
 use beam_wire::Name;
 use beam_wire::env::sim::{Bottleneck, Link};
+use beam_wire::topology::Topology;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -67,12 +69,8 @@ impl Site {
             topology.datacenters.iter().map(|datacenter| (datacenter, self.addresses_in(datacenter))).collect();
         let home = |address| homes.iter().find(|(_, all)| all.contains(address)).map(|(datacenter, _)| *datacenter);
         for (from, to) in directions {
-            let mut link = match home(from).zip(home(to)).and_then(|(a, b)| topology.round_trip(a, b)) {
-                Some(round_trip) => {
-                    Link { jitter: round_trip / 60, loss: self.scenario.loss, ..Link::of(round_trip / 2) }
-                }
-                None => Link::default(),
-            };
+            let mut link =
+                home(from).zip(home(to)).and_then(|(a, b)| self.direction(&topology, a, b)).unwrap_or_default();
             net.mend(*from, *to);
             net.limit(*from, *to, None);
             net.limit_packets(*from, *to, None);
@@ -87,8 +85,17 @@ impl Site {
                     Effect::PacketsUpTo(bytes_max) => net.limit_packets(*from, *to, Some(bytes_max)),
                 }
             }
-            net.set_link(*from, *to, link);
+            net.set_direction(*from, *to, link);
         }
+    }
+
+    /// The network from one datacenter to another. It takes a tenth to nine tenths of their round trip.
+    fn direction(&self, topology: &Topology, from: &Name, to: &Name) -> Option<Link> {
+        let round_trip = topology.round_trip(from, to)?;
+        let chance = Chance::new(self.scenario.seed, &format!("from {} to {}", from.min(to), from.max(to)));
+        let tenths = chance.pick(&[1, 3, 5, 5, 7, 9]);
+        let latency = round_trip * if from < to { tenths } else { 10 - tenths } / 10;
+        Some(Link { jitter: round_trip / 60, loss: self.scenario.loss, ..Link::of(latency) })
     }
 }
 

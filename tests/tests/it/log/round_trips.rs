@@ -45,6 +45,15 @@ fn an_append_takes_only_its_round_trips() {
     story(7, async |mut cluster| assert_one_round_trip(&mut cluster).await);
 }
 
+#[test]
+fn a_linearizable_tail_takes_one_round_trip_under_steady_writes() {
+    story(10, async |mut cluster| {
+        cluster.wait_for_leader().await;
+        let _writers = super::transfer::busy(&mut cluster, "va", 16);
+        assert_one_round_trip(&mut cluster).await;
+    });
+}
+
 /// The new leader knows where the log of each voter ends, whatever its length.
 #[test]
 fn an_append_takes_only_its_round_trips_after_a_transfer() {

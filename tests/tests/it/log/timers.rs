@@ -28,7 +28,6 @@ async fn status(cluster: &mut Cluster, host: &str) -> LogStatusReply {
 fn timers_of_a_slow_start_shrink_without_an_election() {
     SimWorld::run(296, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
-        cluster.options.read_lease = true;
         set_round_trips(&cluster, 240);
         cluster.start_all().await;
         cluster.env.sleep(seconds(15)).await;
@@ -43,15 +42,6 @@ fn timers_of_a_slow_start_shrink_without_an_election() {
             assert_eq!((quick.lease_ms, quick.info.term), (300, slow.info.term), "{quick:?}");
             assert_eq!(quick.warnings, [""; 0]);
         }
-
-        // The promises have shrunk from more than 300 ms to 150 ms.
-        let datacenter = leader.trim_start_matches("log-");
-        let reader = cluster.client(datacenter).at(name(&leader));
-        reader.tail(true, cluster.deadline_in(5)).await.unwrap();
-        cluster.cut_off(datacenter);
-        reader.tail(true, cluster.deadline_in(1)).await.expect("the leader has a lease");
-        cluster.env.sleep(ms(160)).await;
-        reader.tail(true, cluster.deadline_in(1)).await.unwrap_err();
     });
 }
 

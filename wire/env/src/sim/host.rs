@@ -1,10 +1,12 @@
-//! The machine below a simulated process: it can be paused, its clock can be wrong, and its blocking work can take time.
+//! The machine below a simulated process: it can be paused, its clocks can be wrong, and its blocking work can take time.
 
+use crate::now;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// A machine. It outlives the processes that run on it. Clones share it.
 #[derive(Clone, Debug)]
@@ -16,8 +18,17 @@ struct State {
     /// The tasks that were woken during the pause.
     waiting: Vec<Waker>,
     clock_offset_ms: i64,
+    steady: SteadyClock,
     work: Option<Work>,
     random: ChaCha8Rng,
+}
+
+/// A clock that showed a time at an instant, and has run at one speed since.
+#[derive(Debug)]
+struct SteadyClock {
+    since: Instant,
+    showed: Duration,
+    speed: f64,
 }
 
 /// The longest time that a piece of blocking work takes. Most pieces take a small part of it.
@@ -36,7 +47,10 @@ pub struct Pause(SimHost);
 impl SimHost {
     pub(super) fn new(seed: [u8; 32]) -> SimHost {
         let random = ChaCha8Rng::from_seed(seed);
-        SimHost(Arc::new(Mutex::new(State { pauses: 0, waiting: Vec::new(), clock_offset_ms: 0, work: None, random })))
+        let uptime = Duration::from_secs(u16::from_le_bytes([seed[0], seed[1]]).into());
+        let steady = SteadyClock { since: now(), showed: uptime, speed: 1.0 };
+        let state = State { pauses: 0, waiting: Vec::new(), clock_offset_ms: 0, steady, work: None, random };
+        SimHost(Arc::new(Mutex::new(state)))
     }
 
     /// Stops all tasks, as SIGSTOP does. Clocks go on, and packets wait in the sockets. Pauses may overlap.
@@ -48,6 +62,12 @@ impl SimHost {
     /// Moves the wall clock forward or back. The monotonic clock is not affected.
     pub fn shift_clock(&self, by_ms: i64) {
         self.state().clock_offset_ms += by_ms;
+    }
+
+    /// From now on, [`Env::steady_time`](crate::Env::steady_time) runs so many times as fast as the true time. Timers are not affected.
+    pub fn set_clock_speed(&self, speed: f64) {
+        let showed = self.steady_time();
+        self.state().steady = SteadyClock { since: now(), showed, speed };
     }
 
     /// From now on, blocking work runs in tasks of its own, and takes virtual time. Until then it runs inline.
@@ -63,6 +83,11 @@ impl SimHost {
         }
         state.waiting.push(cx.waker().clone());
         Poll::Pending
+    }
+
+    pub(crate) fn steady_time(&self) -> Duration {
+        let SteadyClock { since, showed, speed } = self.state().steady;
+        showed + (now() - since).mul_f64(speed)
     }
 
     /// What the wall clock shows at a true Unix time.
@@ -127,6 +152,20 @@ mod tests {
             world.host("a").shift_clock(-1000);
             world.kill("a");
             assert_eq!((world.env("a").unix_time(), world.env("b").unix_time()), (BEGINNING - SECOND, BEGINNING));
+        });
+    }
+
+    #[test]
+    fn the_steady_clock_runs_at_the_speed_of_its_host() {
+        SimWorld::run(4, |world| async move {
+            let (env, test) = (world.env("a"), world.env("test"));
+            let began = env.steady_time();
+            for speed in [1.0, 0.0, 1.5] {
+                world.host("a").set_clock_speed(speed);
+                test.sleep(SECOND).await;
+            }
+            assert_eq!(env.steady_time() - began, SECOND * 5 / 2);
+            assert_ne!(began, test.steady_time() - SECOND * 3, "each machine has booted at another time");
         });
     }
 

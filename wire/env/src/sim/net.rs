@@ -173,6 +173,11 @@ impl SimNet {
         state.links.insert((b, a), link);
     }
 
+    /// Sets the properties of a link from one address to another. The other direction is not affected.
+    pub fn set_direction(&self, from: SocketAddr, to: SocketAddr, link: Link) {
+        self.state().links.insert((from, to), link);
+    }
+
     /// Limits the bandwidth from one address to another, or ends the limit.
     pub fn limit(&self, from: SocketAddr, to: SocketAddr, bottleneck: Option<Bottleneck>) {
         let bottlenecks = &mut self.state().bottlenecks;

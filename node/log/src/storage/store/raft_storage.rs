@@ -105,6 +105,9 @@ impl RaftLogStorage<LogTypes> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
         let vote = *vote;
+        if let Some(earlier) = self.vote().filter(|earlier| earlier.leader_id != vote.leader_id) {
+            self.end_promises(earlier).await;
+        }
         self.change(|_| Change::SaveVote(vote)).await?;
         self.shared.state().vote = Some(vote);
         Ok(())

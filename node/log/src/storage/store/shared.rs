@@ -2,6 +2,7 @@
 
 use super::entry_cache::EntryCache;
 use super::memberships::Memberships;
+use super::promises::Promises;
 use super::segment_reader::SegmentReader;
 use crate::storage::files::leaders::Leaders;
 use crate::storage::files::segment::Segment;
@@ -49,6 +50,7 @@ pub struct State {
     pub purged: Option<LogId>,
     pub committed: Option<LogId>,
     pub vote: Option<Vote>,
+    pub promises: Promises,
     pub epoch: Option<Epoch>,
     pub machine: Arc<MachineState>,
     /// As they are on disk.

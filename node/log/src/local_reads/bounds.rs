@@ -1,0 +1,223 @@
+//! What a member knows of the leader's clock. Plain data in, plain data out.
+//!
+//! The clock has passed the time in each statement. It has not run further since an echo than the member's own clock has. These two
+//! bounds are a round trip apart, and hold however that round trip divides into its directions. Wall clocks with a known error give
+//! narrower ones. Bounds that contradict each other show that a clock is wrong.
+
+use super::messages::{DRIFT, Reading};
+use beam_wire::probe::{Branch, Bug, is_planted, reached};
+use std::time::Duration;
+
+/// A clock counts again when it has shown no contradiction for this long.
+const DOUBTED_FOR: Duration = Duration::from_secs(20);
+
+/// The earliest and the latest time that the leader's clock may show, in seconds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Bounds {
+    pub lower: f64,
+    pub upper: f64,
+}
+
+impl Bounds {
+    /// The bounds so many seconds later, or earlier.
+    fn after(self, seconds: f64) -> Bounds {
+        let drift = seconds.abs() * DRIFT;
+        Bounds { lower: self.lower + seconds - drift, upper: self.upper + seconds + drift }
+    }
+
+    /// The times within both, or else the gap between them.
+    fn within(self, other: Bounds) -> Result<Bounds, f64> {
+        let (lower, upper) = (self.lower.max(other.lower), self.upper.min(other.upper));
+        if lower <= upper { Ok(Bounds { lower, upper }) } else { Err(lower - upper) }
+    }
+}
+
+/// What is wrong with the clocks of this member and the leader. Either of them may be the cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Doubt {
+    /// The steady clocks differ in speed, or one has stood still.
+    Speed,
+    /// The wall clocks differ by at least this much, which is more than their errors allow.
+    Wall(Duration),
+}
+
+/// See the top of this file.
+#[derive(Default)]
+pub struct LeaderClock {
+    /// The member's time at the last statement, and the bounds that messages gave then.
+    by_messages: Option<(Duration, Bounds)>,
+    /// The same bounds, narrowed by the wall clocks.
+    narrowed: Option<Bounds>,
+    speed_doubted_until: Duration,
+    /// With the least difference of the wall clocks.
+    wall_doubted: Option<(Duration, Duration)>,
+}
+
+impl LeaderClock {
+    /// A statement with the clocks `theirs` had arrived at `ours`. In its echo, this member's time comes first.
+    pub fn hear(&mut self, theirs: Reading, echo: Option<(Duration, Duration)>, ours: Reading) {
+        let now = ours.steady;
+        let since_echo = |(sent, heard): (Duration, Duration)| heard.as_secs_f64() + between(sent, now) * (1.0 + DRIFT);
+        let stated = Bounds { lower: theirs.steady.as_secs_f64(), upper: echo.map_or(f64::INFINITY, since_echo) };
+        let earlier = self.by_messages.map_or(stated, |(at, bounds)| bounds.after(between(at, now)));
+        let bounds = stated.within(earlier).unwrap_or_else(|_| {
+            reached(Branch::ClockSpeedDoubted);
+            self.speed_doubted_until = now + DOUBTED_FOR;
+            stated
+        });
+
+        self.by_messages = Some((now, bounds));
+        self.narrowed = self.narrow(bounds, theirs, ours);
+    }
+
+    /// Wall clocks count only if the messages could have contradicted them.
+    fn narrow(&mut self, bounds: Bounds, theirs: Reading, ours: Reading) -> Option<Bounds> {
+        let is_checked = bounds.upper.is_finite() && ours.steady >= self.speed_doubted_until;
+        let (their_wall, our_wall) = theirs.wall.zip(ours.wall).filter(|_| is_checked)?;
+        let (stated, error) = (theirs.steady.as_secs_f64(), (their_wall.error + our_wall.error).as_secs_f64());
+        let spread = error * (1.0 + DRIFT);
+        let by_wall = Bounds { lower: stated - spread, upper: stated + spread };
+
+        match by_wall.after(between(their_wall.unix, our_wall.unix)).within(bounds) {
+            Ok(narrowed) => self.wall_doubted.is_none_or(|(until, _)| until <= ours.steady).then_some(narrowed),
+            Err(gap) => {
+                reached(Branch::WallClockDoubted);
+                let difference = Duration::try_from_secs_f64(gap + error).unwrap_or(Duration::MAX);
+                self.wall_doubted = Some((ours.steady + DOUBTED_FOR, difference));
+                None
+            }
+        }
+    }
+
+    /// The bounds at a time of the member. None while nothing is known, or the speed of a clock is in doubt.
+    pub fn at(&self, time: Duration) -> Option<Bounds> {
+        let (at, by_messages) = self.by_messages.filter(|(at, _)| *at >= self.speed_doubted_until)?;
+        let bounds = self.narrowed.unwrap_or(by_messages).after(between(at, time));
+        if is_planted(Bug::MiddleOfBounds) && bounds.upper.is_finite() {
+            let middle = bounds.lower.midpoint(bounds.upper);
+            return Some(Bounds { lower: middle, upper: middle });
+        }
+        Some(bounds)
+    }
+
+    pub fn doubt(&self, now: Duration) -> Option<Doubt> {
+        let wall = self.wall_doubted.filter(|(until, _)| now < *until).map(|(_, difference)| Doubt::Wall(difference));
+        (now < self.speed_doubted_until).then_some(Doubt::Speed).or(wall)
+    }
+}
+
+/// The seconds from one time to another, which are negative if that is earlier.
+fn between(from: Duration, to: Duration) -> f64 {
+    let seconds = from.abs_diff(to).as_secs_f64();
+    if from <= to { seconds } else { -seconds }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::local_reads::messages::WallTime;
+    use rand::rngs::StdRng;
+    use rand::{Rng, SeedableRng};
+
+    /// A leader and a member. All times are true ones, in milliseconds.
+    #[derive(Clone, Copy)]
+    struct Pair {
+        to_member: f64,
+        to_leader: f64,
+        /// That of the leader's steady clock, compared with the member's.
+        speed: f64,
+        /// By how much the leader's wall clock is ahead of the member's.
+        offset: f64,
+        clock_error: Option<f64>,
+    }
+
+    const EVEN: Pair = Pair { to_member: 40.0, to_leader: 40.0, speed: 1.0, offset: 0.0, clock_error: None };
+
+    fn ms(ms: f64) -> Duration {
+        Duration::from_secs_f64(ms / 1000.0)
+    }
+
+    impl Pair {
+        fn leader(&self, time: f64) -> Duration {
+            ms(7e6 + time * self.speed)
+        }
+
+        fn member(&self, time: f64) -> Duration {
+            ms(1e5 + time)
+        }
+
+        /// A statement arrives at a time.
+        fn state(&self, clock: &mut LeaderClock, arrives: f64) {
+            let wall = |time: f64| self.clock_error.map(|error| WallTime { unix: ms(1e12 + time), error: ms(error) });
+            let (sent, heard) = (arrives - self.to_member, arrives - self.to_member - 3.0);
+            let theirs = Reading { steady: self.leader(sent), wall: wall(sent + self.offset) };
+            let echo = (self.member(heard - self.to_leader), self.leader(heard));
+            clock.hear(theirs, Some(echo), Reading { steady: self.member(arrives), wall: wall(arrives) });
+        }
+
+        /// The clock after the statements of ten seconds.
+        fn clock(&self) -> LeaderClock {
+            let mut clock = LeaderClock::default();
+            (0..=2000).for_each(|number| self.state(&mut clock, f64::from(number) * 5.0));
+            clock
+        }
+    }
+
+    #[test]
+    fn the_bounds_hold_for_any_links_and_any_clocks_within_the_limits() {
+        let mut random = StdRng::seed_from_u64(1);
+        for _ in 0..300 {
+            let error = random.random_range(0.1..30.0);
+            let mut pair = Pair { speed: random.random_range(0.991..1.009), ..EVEN };
+            pair.clock_error = random.random_bool(0.5).then_some(error);
+
+            let (mut clock, mut now) = (LeaderClock::default(), 0.0);
+            for _ in 0..100 {
+                (pair.to_member, pair.to_leader) = (random.random_range(0.1..200.0), random.random_range(0.1..200.0));
+                pair.offset = random.random_range(-2.0 * error..2.0 * error);
+                now += random.random_range(0.0..50.0);
+                pair.state(&mut clock, now);
+
+                let time = now + random.random_range(-500.0..500.0);
+                let Bounds { lower, upper } = clock.at(pair.member(time)).unwrap();
+                assert!((lower..=upper).contains(&pair.leader(time).as_secs_f64()));
+                assert_eq!(clock.doubt(pair.member(now)), None);
+            }
+        }
+    }
+
+    #[test]
+    fn wall_clocks_narrow_a_round_trip_to_four_times_their_error() {
+        for (clock_error, width_ms) in [(None, 81.0), (Some(1.0), 5.0), (Some(500.0), 81.0)] {
+            let pair = Pair { clock_error, ..EVEN };
+            let Bounds { lower, upper } = pair.clock().at(pair.member(10_000.0)).unwrap();
+            assert_eq!(((upper - lower) * 1000.0).round(), width_ms, "{clock_error:?}");
+        }
+    }
+
+    #[test]
+    fn wall_clocks_beyond_their_error_are_ignored_until_they_have_been_right_for_a_while() {
+        for offset in [-100.0, 100.0] {
+            let mut pair = Pair { offset, clock_error: Some(1.0), ..EVEN };
+            let mut clock = pair.clock();
+            let Some(Doubt::Wall(difference)) = clock.doubt(pair.member(10_000.0)) else { panic!("{offset}") };
+            assert!((ms(55.0)..=ms(100.0)).contains(&difference), "{difference:?}");
+
+            pair.offset = 0.0;
+            for (now, is_doubted) in [(29_000.0, true), (31_000.0, false)] {
+                pair.state(&mut clock, now);
+                let Bounds { lower, upper } = clock.at(pair.member(now)).unwrap();
+                assert_eq!((clock.doubt(pair.member(now)).is_some(), upper - lower > 0.08), (is_doubted, is_doubted));
+            }
+        }
+    }
+
+    #[test]
+    fn a_clock_of_another_speed_gives_no_bounds() {
+        for speed in [0.0, 0.97, 1.03] {
+            let pair = Pair { speed, ..EVEN };
+            let (clock, now) = (pair.clock(), pair.member(10_000.0));
+            assert_eq!((clock.doubt(now), clock.at(now)), (Some(Doubt::Speed), None), "{speed}");
+        }
+    }
+}

@@ -1,0 +1,234 @@
+//! The leader's side of local reads: it renews its lease, makes statements, and sends them to all members.
+
+use super::lease::{Lease, RENEW_EVERY, STATE_EVERY};
+use super::messages::{Reading, Renewal, Statement};
+use crate::consensus::commits::Commits;
+use crate::consensus::group::Group;
+use crate::consensus::leadership::Leadership;
+use crate::consensus::messages::{HeartbeatBody, encode};
+use crate::consensus::network::{Network, QUICK};
+use crate::consensus::read_index::{Leads, position};
+use crate::consensus::transfer::Transfers;
+use crate::storage::store::LogStore;
+use crate::types::{LogNode, Vote};
+use beam_wire::codec;
+use beam_wire::env::{Task, Watched};
+use beam_wire::error::{CallError, Code};
+use beam_wire::message::raft::RaftHeartbeat;
+use beam_wire::quic::CallOptions;
+use futures::stream::{FuturesUnordered, StreamExt};
+use openraft::ServerState;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// A lost packet holds up its stream for more than a round trip, so the statements to a member take turns on several.
+const STREAMS: usize = 16;
+/// The pause before the statements to a member begin again.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// See the top of this file.
+pub(crate) struct Leader {
+    pub group: Group,
+    pub network: Network,
+    pub store: LogStore,
+    pub leadership: Arc<Leadership>,
+    pub transfers: Arc<Transfers>,
+    pub commits: Arc<Commits>,
+    pub term: Mutex<Term>,
+}
+
+/// What belongs to one vote of this leader.
+#[derive(Default)]
+pub(crate) struct Term {
+    vote: Option<Vote>,
+    lease: Lease,
+    /// The length of the hold at the last statement, and of the promises that it needs.
+    hold: Duration,
+    promise: Duration,
+}
+
+/// The newest statement, without an echo.
+type Newest = Watched<Option<Statement>>;
+
+impl Leader {
+    fn term(&self) -> MutexGuard<'_, Term> {
+        self.term.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The index that a read must wait for, if this node leads under a lease. The read must have arrived before.
+    pub(super) fn read_index(&self) -> Option<u64> {
+        if let Some(limit) = self.group.hold.limit() {
+            return Some(limit.index);
+        }
+        let vote = self.term().vote?;
+        let Leads { last, voters } = self.leads(vote)?;
+        self.store.promise(vote, Duration::ZERO)?;
+        let term = self.term();
+        // Read after the end of the log.
+        let now = self.group.env.steady_time();
+        (term.vote == Some(vote) && now < term.lease.end(self.group.id(), &voters)).then_some(last.index)
+    }
+
+    fn leads(&self, vote: Vote) -> Option<Leads> {
+        position(&self.group, &self.store, &self.leadership).filter(|position| position.vote == vote)?.leads
+    }
+
+    /// Runs for as long as the node does, and acts whenever it leads.
+    pub async fn run(self: Arc<Self>) {
+        let mut changes = self.group.changes();
+        loop {
+            let (vote, members, voters) = {
+                let metrics = changes.current();
+                let leads = metrics.state == ServerState::Leader && metrics.vote.is_committed();
+                let others = metrics.membership_config.nodes().filter(|(id, _)| leads && **id != metrics.id);
+                let members: BTreeMap<u64, LogNode> = others.map(|(id, node)| (*id, node.clone())).collect();
+                (leads.then_some(metrics.vote), members, self.group.other_voters())
+            };
+            let witnesses = self.group.witnesses();
+            let readers = members.keys().map(|id| (*id, voters.contains_key(id) && !witnesses.contains(id)));
+            self.begin(vote, readers.collect());
+
+            let _tasks = vote.map(|vote| self.start_tasks(vote, members));
+            if changes.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    fn begin(&self, vote: Option<Vote>, readers: BTreeMap<u64, bool>) {
+        let mut term = self.term();
+        if term.vote != vote {
+            *term = Term { vote, ..Term::default() };
+        }
+        term.lease.set_members(readers);
+    }
+
+    fn start_tasks(self: &Arc<Self>, vote: Vote, members: BTreeMap<u64, LogNode>) -> Vec<Task> {
+        let (tasks, newest) = (self.group.env.tasks(), Arc::new(Newest::default()));
+        let mut started = vec![tasks.serve("log.state", self.clone().keep_stating(vote, newest.clone()))];
+        for (id, node) in members {
+            started.push(tasks.serve("log.renew", self.clone().keep_renewing(vote, id, node.clone())));
+            started.push(tasks.serve("log.statements", self.clone().keep_sending(vote, id, node, newest.clone())));
+        }
+        started
+    }
+
+    /// Makes a statement with each flush, and regularly between them.
+    async fn keep_stating(self: Arc<Self>, vote: Vote, newest: Arc<Newest>) {
+        let mut flushed = self.group.raft.watch_log_progress();
+        loop {
+            let on_disk = flushed.get().filter(|point| point.vote == vote).and_then(|point| point.last_log_id);
+            if let Some(statement) = self.state(vote) {
+                newest.update(|newest| *newest = Some(Statement { flushed: on_disk, ..statement }));
+            }
+
+            let pause = if self.term().hold.is_zero() { RENEW_EVERY } else { STATE_EVERY };
+            if let Ok(Err(_stopped)) = self.group.env.timeout(pause, flushed.changed()).await {
+                return;
+            }
+        }
+    }
+
+    fn state(&self, vote: Vote) -> Option<Statement> {
+        let clock = Reading::now(&self.group.env, self.group.options.clock_error());
+        let stated = self.group.hold.extend(|may_hold| {
+            let leads = self.leads(vote)?;
+            Some((leads.last, self.until(vote, &leads, clock.steady, may_hold).unwrap_or_default()))
+        })?;
+        let (last, release, until) = (stated.last.index, stated.release, stated.until);
+        Some(Statement { clock, last, release, until, flushed: None, released: self.commits.newest(), echo: None })
+    }
+
+    /// The time up to which this leader can vouch for its log. None without a lease.
+    fn until(&self, vote: Vote, leads: &Leads, now: Duration, may_hold: bool) -> Option<Duration> {
+        let (me, write_time) = (self.group.id(), self.store.usual_write_time());
+        let mut term = self.term();
+        let is_held = may_hold && term.lease.has_one_version();
+        term.hold = if is_held { term.lease.hold(me, &leads.voters, write_time, now) } else { Duration::ZERO };
+        term.promise = term.lease.promise_for(term.hold, me, &leads.voters, now);
+
+        let leased = term.lease.end(me, &leads.voters).checked_sub(now).filter(|_| term.vote == Some(vote))?;
+        Some(now + self.store.promise(vote, term.hold.min(leased))?)
+    }
+
+    /// A renewal does not wait for the answer to the one before.
+    async fn keep_renewing(self: Arc<Self>, vote: Vote, id: u64, node: LogNode) {
+        let env = &self.group.env;
+        let mut renewals = FuturesUnordered::new();
+        loop {
+            renewals.push(self.renew(vote, id, &node));
+            let next = env.now() + RENEW_EVERY;
+            while let Ok(Some(())) = env.timeout_at(next, renewals.next()).await {}
+            env.sleep_until(next).await;
+        }
+    }
+
+    async fn renew(&self, vote: Vote, id: u64, node: &LogNode) {
+        let env = &self.group.env;
+        let wanted = if self.may_bind_voters(vote) { self.term().promise } else { Duration::ZERO };
+        let body = encode(&HeartbeatBody::Renew(Renewal { vote, lasts: self.group.hold.ask(wanted) }));
+        let call = RaftHeartbeat { envelope: self.network.envelope(&node.node, id), body };
+
+        let asked = env.steady_time();
+        let answer = self.network.ask(&node.node, &call, self.group.timers().election_max).await;
+        let mut term = self.term();
+        if term.vote != Some(vote) {
+            return;
+        }
+        match answer.and_then(|answer| Ok(codec::decode(&answer.0)?)) {
+            Ok(promise) => term.lease.hear(id, asked, promise, env.steady_time()),
+            Err(error) if error.code == Code::Invalid => {
+                if term.lease.hear_refusal(id) {
+                    tracing::warn!("{node} runs an earlier version, so no reads are local until it is upgraded");
+                }
+            }
+            Err(error) => {
+                tracing::debug!("{node} has promised nothing: {error}");
+                term.lease.hear_nothing(id);
+            }
+        }
+    }
+
+    /// Promises would delay the successor of a leader that is about to be replaced, or that does not hear their answers.
+    fn may_bind_voters(&self, vote: Vote) -> bool {
+        let (now, within) = (self.group.env.now(), self.group.options.unheard_after());
+        let is_leaving = self.leadership.has_stepped_down() || self.transfers.has_begun(&vote);
+        !is_leaving && self.leadership.answers().has_majority(now, within)
+    }
+
+    async fn keep_sending(self: Arc<Self>, vote: Vote, id: u64, node: LogNode, newest: Arc<Newest>) {
+        loop {
+            if let Err(error) = self.send_on_one_connection(vote, id, &node, &newest).await {
+                tracing::debug!("statements to {node} have failed: {error}");
+            }
+            self.group.env.sleep(RETRY_AFTER).await;
+        }
+    }
+
+    async fn send_on_one_connection(
+        &self,
+        vote: Vote,
+        id: u64,
+        node: &LogNode,
+        newest: &Newest,
+    ) -> Result<(), CallError> {
+        let peer = self.network.peer(&node.node, QUICK).await?;
+        let body = encode(&HeartbeatBody::Statements(vote));
+        let open = RaftHeartbeat { envelope: self.network.envelope(&node.node, id), body };
+        let mut calls = Vec::new();
+        for _ in 0..STREAMS {
+            calls.push(peer.call(&open, CallOptions::default()).await?);
+        }
+
+        let mut sent = None;
+        loop {
+            for call in &mut calls {
+                let statement = newest.wait_for(|newest| newest.filter(|_| *newest != sent)).await;
+                sent = Some(statement);
+                let echo = self.term().lease.echo(id);
+                call.send(&encode(&Statement { echo, ..statement })).await?;
+            }
+        }
+    }
+}

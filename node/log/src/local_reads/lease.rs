@@ -1,0 +1,237 @@
+//! What the members have answered the leader: their promises, and how long a hold they need. Plain data in, plain data out.
+
+use super::messages::{DRIFT, Echo, Promise};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The intervals of statements while entries are held, and of renewals.
+pub const STATE_EVERY: Duration = Duration::from_millis(5);
+pub const RENEW_EVERY: Duration = Duration::from_millis(20);
+/// What messages and timers may be later than the quickest ones.
+const SLACK: Duration = Duration::from_millis(4);
+/// A member with a greater lag waits for the rest when it reads.
+const HOLD_MAX: Duration = Duration::from_millis(400);
+/// A member that has been silent for this long does not count for the length of holds and promises.
+const SILENT_AFTER: Duration = Duration::from_millis(200);
+/// A delay counts once it has lasted one to two times this long. Queues come and go, and distances stay.
+const LASTING: Duration = Duration::from_secs(2);
+
+/// The members of one leader, by Raft id.
+#[derive(Default)]
+pub struct Lease {
+    members: BTreeMap<u64, Member>,
+}
+
+#[derive(Default)]
+struct Member {
+    version: Version,
+    /// Whether its reads count for the length of the hold.
+    has_readers: bool,
+    promised_until: Duration,
+    echo: Option<Echo>,
+    round_trip: Least,
+    lag: Least,
+}
+
+/// Whether a member knows local reads.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Version {
+    /// The first renewal is under way.
+    #[default]
+    Unknown,
+    /// It has answered last with a promise, or has never answered.
+    Current,
+    Earlier,
+}
+
+/// The least of some recent delays.
+#[derive(Default)]
+struct Least {
+    since: Duration,
+    newer: Option<Duration>,
+    older: Option<Duration>,
+}
+
+impl Least {
+    fn add(&mut self, now: Duration, delay: Duration) {
+        if now >= self.since + LASTING {
+            *self = Least { since: now, newer: None, older: self.newer };
+        }
+        self.newer = Some(self.newer.map_or(delay, |least| least.min(delay)));
+    }
+
+    fn get(&self) -> Option<Duration> {
+        self.newer.into_iter().chain(self.older).min()
+    }
+}
+
+impl Member {
+    fn responds(&self, now: Duration) -> bool {
+        self.echo.is_some_and(|echo| now < echo.heard + SILENT_AFTER)
+    }
+}
+
+impl Lease {
+    /// Sets all members but the leader, each with whether it has readers that the hold should serve.
+    pub fn set_members(&mut self, members: BTreeMap<u64, bool>) {
+        self.members.retain(|id, _| members.contains_key(id));
+        for (id, has_readers) in members {
+            self.members.entry(id).or_default().has_readers = has_readers;
+        }
+    }
+
+    /// A member has answered a renewal that was sent at `asked`.
+    pub fn hear(&mut self, id: u64, asked: Duration, promise: Promise, now: Duration) {
+        let Some(member) = self.members.get_mut(&id) else { return };
+        member.version = Version::Current;
+        if !promise.lasts.is_zero() {
+            member.promised_until = member.promised_until.max(asked + promise.lasts.mul_f64(1.0 - DRIFT));
+        }
+        member.echo = Some(Echo { sent: promise.clock, heard: now });
+        member.round_trip.add(now, now - asked);
+        if let Some(lag) = promise.lag {
+            member.lag.add(now, lag);
+        }
+    }
+
+    /// A member has not understood a renewal. Returns whether that is news.
+    pub fn hear_refusal(&mut self, id: u64) -> bool {
+        let refuse = |member: &mut Member| std::mem::replace(&mut member.version, Version::Earlier) != Version::Earlier;
+        self.members.get_mut(&id).is_some_and(refuse)
+    }
+
+    /// A member has not answered. The others need not wait for it, since an earlier version releases nothing early either.
+    pub fn hear_nothing(&mut self, id: u64) {
+        if let Some(member) = self.members.get_mut(&id).filter(|member| member.version == Version::Unknown) {
+            member.version = Version::Current;
+        }
+    }
+
+    /// Whether no member is known or suspected to run an earlier version.
+    pub fn has_one_version(&self) -> bool {
+        self.members.values().all(|member| member.version == Version::Current)
+    }
+
+    pub fn echo(&self, id: u64) -> Option<Echo> {
+        self.members.get(&id)?.echo
+    }
+
+    /// Until when a majority of each set of voters has promised to elect no other leader. The leader itself counts without end.
+    pub fn end(&self, leader: u64, voters: &[BTreeSet<u64>]) -> Duration {
+        let promised = |id: &u64| match self.members.get(id) {
+            _ if *id == leader => Duration::MAX,
+            Some(member) => member.promised_until,
+            None => Duration::ZERO,
+        };
+        let of_majority = |set: &BTreeSet<u64>| {
+            let mut ends = Vec::from_iter(set.iter().map(promised));
+            ends.sort_unstable_by(|a, b| b.cmp(a));
+            ends.get(set.len() / 2).copied().unwrap_or_default()
+        };
+        voters.iter().map(of_majority).min().filter(|_| self.has_one_version()).unwrap_or_default()
+    }
+
+    /// How long new entries should be held: until they are committed, and until the next statement has reached all readers.
+    pub fn hold(&self, leader: u64, voters: &[BTreeSet<u64>], write_time: Duration, now: Duration) -> Duration {
+        let readers = self.members.values().filter(|member| member.has_readers && member.responds(now));
+        let lag = readers.filter_map(|member| member.lag.get()).max();
+        let commit = self.to_majority(leader, voters, now).map(|round_trip| round_trip + write_time);
+        let reach = lag.map(|lag| lag + STATE_EVERY);
+        commit.max(reach).map_or(Duration::ZERO, |longest| (longest + SLACK).min(HOLD_MAX))
+    }
+
+    /// How long a promise must last for the lease to reach beyond such a hold, until the next promise arrives.
+    pub fn promise_for(&self, hold: Duration, leader: u64, voters: &[BTreeSet<u64>], now: Duration) -> Duration {
+        let round_trip = self.to_majority(leader, voters, now).filter(|_| self.has_one_version());
+        round_trip
+            .map_or(Duration::ZERO, |round_trip| (round_trip + hold + RENEW_EVERY + SLACK * 2).div_f64(1.0 - DRIFT))
+    }
+
+    /// The round trip to the nearest majority. None if the leader is one by itself, or none responds.
+    fn to_majority(&self, leader: u64, voters: &[BTreeSet<u64>], now: Duration) -> Option<Duration> {
+        let of_set = |set: &BTreeSet<u64>| {
+            let members = set.iter().filter_map(|id| self.members.get(id)).filter(|member| member.responds(now));
+            let mut round_trips = Vec::from_iter(members.filter_map(|member| member.round_trip.get()));
+            round_trips.sort_unstable();
+            round_trips.get((set.len() / 2).checked_sub(usize::from(set.contains(&leader)))?).copied()
+        };
+        voters.iter().filter_map(of_set).max()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::local_reads::messages::ProcessTime;
+
+    const NOW: Duration = Duration::from_secs(1000);
+
+    fn ms(ms: u64) -> Duration {
+        Duration::from_millis(ms)
+    }
+
+    fn sets(voters: &[&[u64]]) -> Vec<BTreeSet<u64>> {
+        voters.iter().map(|set| set.iter().copied().collect()).collect()
+    }
+
+    fn answer(lease: &mut Lease, id: u64, round_trip: u64, lag: u64, now: Duration) {
+        let clock = ProcessTime { process: id, steady: now };
+        let promise = Promise { clock, lasts: ms(1000), lag: Some(ms(lag)) };
+        lease.hear(id, now - ms(round_trip), promise, now);
+    }
+
+    /// Node 1 leads. The others have answered after 60, 76 and 200 ms, and node 4 is in a read region.
+    fn lease(lags: [u64; 3]) -> Lease {
+        let mut lease = Lease::default();
+        lease.set_members([(2, true), (3, true), (4, false)].into());
+        for ((id, round_trip), lag) in [(2, 60), (3, 76), (4, 200)].into_iter().zip(lags) {
+            answer(&mut lease, id, round_trip, lag, NOW);
+        }
+        lease
+    }
+
+    #[test]
+    fn the_lease_ends_with_the_promises_of_a_majority_of_each_set() {
+        let table: [(&[&[u64]], _); 5] = [
+            (&[&[1, 2, 3]], Some(930)),
+            (&[&[1, 2, 3, 4]], Some(914)),
+            (&[&[1, 2, 3], &[1, 4, 5]], Some(790)),
+            (&[&[2, 3, 4]], Some(914)),
+            (&[&[1, 5, 6]], None),
+        ];
+        for (voters, left) in table {
+            assert_eq!(lease([0; 3]).end(1, &sets(voters)).checked_sub(NOW), left.map(ms), "{voters:?}");
+        }
+    }
+
+    #[test]
+    fn the_hold_covers_a_commit_and_the_lag_of_the_farthest_readers_that_respond() {
+        let hold = |lease: &Lease, now| lease.hold(1, &sets(&[&[1, 2, 3]]), ms(1), now).as_millis();
+        assert_eq!(hold(&lease([32, 40, 102]), NOW), 65);
+        assert_eq!(hold(&lease([60, 900, 200]), NOW), 400);
+
+        let mut lease = lease([60, 76, 200]);
+        answer(&mut lease, 3, 300, 300, NOW + ms(100));
+        assert_eq!(hold(&lease, NOW + ms(100)), 85, "a queue is no distance");
+        answer(&mut lease, 2, 60, 60, NOW + ms(400));
+        assert_eq!(hold(&lease, NOW + ms(400)), 69, "node 3 is silent");
+    }
+
+    #[test]
+    fn a_member_of_an_earlier_version_ends_the_lease_until_it_has_promised() {
+        let (mut lease, voters) = (lease([0; 3]), sets(&[&[1, 2, 3]]));
+        let is_used = |lease: &Lease| {
+            [lease.end(1, &voters), lease.promise_for(ms(60), 1, &voters, NOW)].map(|time| time > ms(0))
+        };
+        lease.hear_refusal(4);
+        lease.hear_nothing(4);
+        assert_eq!(is_used(&lease), [false; 2]);
+        answer(&mut lease, 4, 200, 0, NOW);
+        assert_eq!(is_used(&lease), [true; 2]);
+
+        lease.set_members([(2, true), (5, true)].into());
+        assert_eq!(is_used(&lease), [false; 2], "the version of a new member is unknown");
+        lease.hear_nothing(5);
+        assert_eq!(is_used(&lease), [true; 2]);
+    }
+}

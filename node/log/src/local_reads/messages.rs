@@ -1,0 +1,89 @@
+//! What a leader with local reads and its members send each other. All times are those of [`Env::steady_time`].
+
+use crate::consensus::messages::form;
+use crate::types::{LogId, Vote};
+use beam_wire::env::Env;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// The speeds of two steady clocks differ by this fraction at most. Those of healthy machines differ by less than a thousandth.
+pub const DRIFT: f64 = 0.01;
+
+/// Where the log of the leader ends, and for how long no client sees more. Each statement stands alone, so any may be late or lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Statement {
+    pub clock: Reading,
+    /// The last entry of the leader.
+    pub last: u64,
+    /// The entries up to `last` may be released from this time on.
+    pub release: Duration,
+    /// Before this time, no later entry is released, and no other leader is elected. Zero if the leader has no lease.
+    pub until: Duration,
+    /// The last entry on the leader's disk.
+    #[serde(with = "form")]
+    pub flushed: Option<LogId>,
+    /// The newest entry that the leader has released.
+    pub released: Option<u64>,
+    /// The newest time that the leader has heard from the receiver.
+    pub echo: Option<Echo>,
+}
+
+/// Both clocks of a node at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reading {
+    pub steady: Duration,
+    /// None without `[log] clock_error`.
+    pub wall: Option<WallTime>,
+}
+
+/// The true time differs from `unix` by `error` at most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WallTime {
+    pub unix: Duration,
+    pub error: Duration,
+}
+
+impl Reading {
+    pub fn now(env: &Env, clock_error: Option<Duration>) -> Reading {
+        let steady = env.steady_time();
+        let wall = clock_error.map(|error| {
+            let unix = env.unix_time();
+            // The thread may have waited between the two clocks.
+            WallTime { unix, error: error + (env.steady_time() - steady) }
+        });
+        Reading { steady, wall }
+    }
+}
+
+/// The time of one process: the clock of the next one may begin anywhere.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProcessTime {
+    /// A random number.
+    pub process: u64,
+    pub steady: Duration,
+}
+
+/// A member's clock had shown `sent` when the leader's showed `heard`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Echo {
+    pub sent: ProcessTime,
+    pub heard: Duration,
+}
+
+/// The leader of a vote asks a member to vote for no other leader for a time, which may be zero.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Renewal {
+    #[serde(with = "form")]
+    pub vote: Vote,
+    pub lasts: Duration,
+}
+
+/// The answer to a [`Renewal`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Promise {
+    pub clock: ProcessTime,
+    /// It may be shorter than the leader has asked.
+    pub lasts: Duration,
+    /// The greatest age that the member had to assume for the newest statement when that arrived.
+    pub lag: Option<Duration>,
+}
