@@ -129,7 +129,7 @@ class Cluster:
         self.dns.bind(("127.0.0.1", 0))
 
     def write_topology(self) -> None:
-        lines = ['cluster = "upgrade"', 'zone = "upgrade.test"', "[log]", 'preferred = "va"']
+        lines = ['cluster = "upgrade"', 'zone = "upgrade.test"', "[log]", 'preferred = "va"', "read_lease = true"]
         lines += ["[dns]", f'servers = ["127.0.0.1:{self.dns.getsockname()[1]}"]']
         for datacenter in DATACENTERS:
             lines += ["[[datacenter]]", f'name = "{datacenter}"']
