@@ -20,14 +20,27 @@ use beam_wire::{Code, Position, Term, TransactionId, Version};
 const DELETED_AT_ONCE: usize = 4096;
 
 impl Client {
-    /// The version that a position means now, with the identity of its log. The call does not wait behind queries.
+    /// The version that a position means now, with the identity of its log. The call does not wait behind queries. A quorum confirms
+    /// the latest version, also with `[log] local_reads`.
     ///
     /// # Errors
     /// As [`Client::query`].
     pub async fn version_of(&self, position: Position) -> Result<Place, ClientError> {
+        self.ask_for_version(position, VersionOptions::default()).await
+    }
+
+    /// As [`Client::version_of`], for a version that is only read at. It is the one that a query would get, so it may be local.
+    ///
+    /// # Errors
+    /// As [`Client::query`].
+    pub async fn version_to_read(&self, position: Position) -> Result<Place, ClientError> {
+        self.ask_for_version(position, VersionOptions { trusts_clocks: true, ..VersionOptions::default() }).await
+    }
+
+    async fn ask_for_version(&self, position: Position, options: VersionOptions) -> Result<Place, ClientError> {
         let client = self.for_one_call();
         let (named, bounded) = self.bounded(position);
-        let request = VersionRequest { position: named, options: VersionOptions { bounded } };
+        let request = VersionRequest { position: named, options: VersionOptions { bounded, ..options } };
         let place = match client.ask_any(&request).await {
             Err(ClientError::NodeTooOld { .. }) => {
                 Place::of(Box::pin(client.query("ASK {}", position)).await?.version())

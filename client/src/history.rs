@@ -62,7 +62,7 @@ impl Client {
     /// # Errors
     /// As [`Client::version_at`].
     pub async fn named_version(&self, when: When) -> Result<Version, ClientError> {
-        Ok(self.version_of(self.position_of(when).await?).await?.version)
+        Ok(self.version_to_read(self.position_of(when).await?).await?.version)
     }
 
     /// The same as the beginning of a [history](Client::history): none for a time before the history.

@@ -186,7 +186,10 @@ impl ApiRole {
                         let versions = &database.queries.versions;
                         versions.recent(deadline).await?;
                         let VersionRequest { position, options } = &call.request;
-                        let version = versions.resolve_bounded(*position, options.bounded, deadline).await?;
+                        let version = match options.trusts_clocks || options.bounded.is_some() {
+                            true => versions.resolve_bounded(*position, options.bounded, deadline).await?,
+                            false => versions.resolve_confirmed(*position, deadline).await?,
+                        };
                         database.sources.confirm(version, deadline).await?;
                         call.reply(&versions.in_this_log(Place::of(version)).await?).await
                     })

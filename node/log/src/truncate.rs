@@ -66,7 +66,10 @@ async fn commit(
     // A member takes the entries that a snapshot replaces for released.
     group.hold.release_of(before.0).await;
     match group.raft.client_write(LogCommand::Discard { before: before.0 }).await {
-        Ok(written) => Ok(Some(readiness.version(written.log_id.index)?)),
+        Ok(written) => {
+            group.hold.release_of(written.log_id.index).await;
+            Ok(Some(readiness.version(written.log_id.index)?))
+        }
         Err(RaftError::Fatal(e)) => Err(stopped(e).into()),
         Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_))) => {
             Ok(None)

@@ -21,6 +21,7 @@ mod healing;
 mod health;
 mod history;
 mod hosts;
+mod local_reads;
 mod log;
 mod log_outage;
 mod max_age;

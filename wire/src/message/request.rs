@@ -171,6 +171,8 @@ options! {
     pub struct VersionOptions {
         /// What will do instead of the latest version.
         1 ignorable bounded: Option<Bounded>,
+        /// The latest version is only read at, so it may be that of a [local read](TailOptions::trusts_clocks).
+        2 ignorable trusts_clocks: bool,
     }
 }
 

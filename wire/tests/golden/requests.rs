@@ -45,7 +45,13 @@ pub fn add(samples: &mut Samples) {
     );
     let bounded = Bounded { position: Position::AtLeast(at), max_age: Duration::from_millis(200) };
     samples.add("one", bounded);
-    request(samples, VersionRequest { position: Position::Latest, options: VersionOptions { bounded: Some(bounded) } });
+    request(
+        samples,
+        VersionRequest {
+            position: Position::Latest,
+            options: VersionOptions { bounded: Some(bounded), trusts_clocks: true },
+        },
+    );
     let tail = LogTail { linearizable: true, forwarded: false };
     request(samples, TailRequest { tail, options: TailOptions { trusts_clocks: true } });
     let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };

@@ -141,7 +141,7 @@ impl Transaction {
         }
         let at = match progress.read {
             Some(read) => read,
-            None => writes.versions.resolve(Position::Latest, deadline).await?,
+            None => writes.versions.resolve_confirmed(Position::Latest, deadline).await?,
         };
         if !progress.draft.writes_settings_or_shapes() && !writes.has_shapes(at, deadline).await? {
             return Ok(());
@@ -280,7 +280,7 @@ impl Transaction {
         origin: &Origin,
     ) -> Result<Version, CallError> {
         if reads && progress.read.is_none() {
-            let latest = self.database.writes.versions.resolve(Position::Latest, origin.deadline).await?;
+            let latest = self.database.writes.versions.resolve_confirmed(Position::Latest, origin.deadline).await?;
             if latest.epoch != self.began.epoch {
                 let message =
                     "the database was recovered or restored after the transaction began. Begin a new transaction";

@@ -90,7 +90,7 @@ impl Updates {
         let may_guess = position == Position::Latest && since.is_none() && !update.calls_out;
         let snapshot = match may_guess.then(|| self.versions.guess_latest()).flatten() {
             Some(version) => Snapshot { version, is_guess: true },
-            None => Snapshot::certain(self.versions.resolve(position, deadline).await?),
+            None => Snapshot::certain(self.versions.resolve_confirmed(position, deadline).await?),
         };
         self.check_seen(request, deadline).await?;
         Ok(snapshot)
@@ -113,7 +113,7 @@ impl Updates {
         asked: Asked<'_>,
         guess: Version,
     ) -> Result<(Snapshot, Planned), CallError> {
-        let mut asking = pin!(self.versions.latest(asked.deadline));
+        let mut asking = pin!(self.versions.tail(asked.deadline));
         let mut planning = self.plan(update, asked, guess).boxed();
         let latest = tokio::select! { biased;
             latest = &mut asking => latest?,

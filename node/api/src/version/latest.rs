@@ -28,6 +28,8 @@ pub struct Latest {
     env: Env,
     ask: Arc<Ask>,
     state: Arc<Mutex<State>>,
+    /// Why the last question that has ended failed, if it did.
+    error: Arc<Mutex<Option<CallError>>>,
 }
 
 #[derive(Default)]
@@ -37,8 +39,6 @@ struct State {
     /// The newest question, for as long as a reader waits for it.
     last: Option<WeakShared<BoxFuture<'static, Result<Version, CallError>>>>,
     last_sent: Option<Instant>,
-    /// Why the last question that has ended failed, if it did.
-    error: Option<CallError>,
 }
 
 impl Latest {
@@ -47,7 +47,13 @@ impl Latest {
         env: &Env,
         ask: impl Fn() -> BoxFuture<'static, Result<Version, CallError>> + Send + Sync + 'static,
     ) -> Latest {
-        Latest { env: env.clone(), ask: Arc::new(ask), state: Arc::default() }
+        Latest { env: env.clone(), ask: Arc::new(ask), state: Arc::default(), error: Arc::default() }
+    }
+
+    /// Lets the questions of both count as the last one.
+    pub fn sharing_errors_with(mut self, other: &Latest) -> Latest {
+        self.error = other.error.clone();
+        self
     }
 
     /// A version that includes everything that was acknowledged before this call.
@@ -58,13 +64,13 @@ impl Latest {
 
     /// Whether the last question that has ended has failed.
     pub fn has_failed(&self) -> bool {
-        lock(&self.state).error.is_some()
+        lock(&self.error).is_some()
     }
 
     /// A reader's deadline may pass before the log reports what is wrong. Then the error of the last question explains the delay.
     fn timed_out(&self) -> CallError {
         let message = "the log did not report its newest version before the deadline";
-        match &lock(&self.state).error {
+        match &*lock(&self.error) {
             Some(error) if error.code == Code::NoQuorum => error.clone(),
             Some(error) => CallError::later(error.code, 500, format!("{message}; the last attempt failed: {error}")),
             None => CallError::later(Code::Deadline, 500, message),
@@ -78,7 +84,7 @@ impl Latest {
             return next.clone();
         }
         let send_at = state.last_sent.map_or(self.env.now(), |last| last + EVERY);
-        let (env, ask, shared) = (self.env.clone(), self.ask.clone(), self.state.clone());
+        let (env, ask, shared, error) = (self.env.clone(), self.ask.clone(), self.state.clone(), self.error.clone());
         let before = state.last.take().and_then(|last| last.upgrade());
         let next = async move {
             if let Some(before) = before {
@@ -97,7 +103,7 @@ impl Latest {
             if is_planted(Bug::ReadIndexReused) {
                 lock(&shared).next = None;
             }
-            lock(&shared).error = answer.as_ref().err().cloned();
+            *lock(&error) = answer.as_ref().err().cloned();
             answer
         };
         let next = next.boxed().shared();
@@ -114,7 +120,7 @@ impl Drop for Latest {
     }
 }
 
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
+fn lock<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
     state.lock().expect("no holder panics")
 }
 

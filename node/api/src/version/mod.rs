@@ -58,7 +58,7 @@ impl Versions {
             })
         };
         let latest = shared(RemoteLog::tail_for_reads);
-        let confirmed = shared(|log, deadline| log.tail(true, deadline));
+        let confirmed = shared(|log, deadline| log.tail(true, deadline)).sharing_errors_with(&latest);
         let (ends, ends_are_wanted, progress) = Default::default();
         Versions {
             env: env.clone(),

@@ -57,10 +57,20 @@ impl Versions {
         }
     }
 
+    /// As [`Versions::resolve`], for a caller that decides what to write. An update that finds nothing to change gets no verdict, so
+    /// an older version would lose it.
+    pub(crate) async fn resolve_confirmed(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+        if position != Position::Latest {
+            return self.resolve(position, deadline).await;
+        }
+        let _waiting = self.admission.version()?;
+        Box::pin(self.tail(deadline)).await
+    }
+
     /// As [`Versions::resolve`], for the reads of a transaction. Where the position leaves a choice, it takes the newest version that
     /// this node has heard of, even if views have yet to apply it: waiting for them is cheaper than a conflict.
     pub(crate) async fn resolve_snapshot(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
-        let version = self.resolve(position, deadline).await?;
+        let version = self.resolve_confirmed(position, deadline).await?;
         Ok(match position {
             Position::Recent | Position::AtLeast(_) => self.newest_from(version),
             Position::Latest | Position::Exact(_) => version,

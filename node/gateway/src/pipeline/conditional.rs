@@ -90,7 +90,7 @@ impl<'a> Write<'a> {
     }
 
     async fn look(&mut self) -> Result<Look, Problem> {
-        let now = resolve(self.exchange, Position::Latest).await?;
+        let now = self.exchange.known.confirmed(&self.exchange.client()?).await?;
         let earlier = match &self.key {
             None => None,
             Some(key) => match key.earlier(&self.exchange.client()?, now.version).await {

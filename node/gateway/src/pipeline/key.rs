@@ -8,7 +8,6 @@
 use crate::http::body::{Response, json};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
-use crate::pipeline::read::resolve;
 use crate::rights::Right;
 use beam_client::{Client, Database, Receipt, Subset};
 use beam_wire::env::Env;
@@ -145,7 +144,7 @@ pub async fn outcome(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     }
     let key = exchange.parameters.one("key")?.ok_or_else(|| Problem::invalid("name a key: /outcome?key=KEY"))?;
     let (key, client) = (Key::parse(exchange, key)?, exchange.client()?);
-    let now = resolve(exchange, Position::Latest).await?.version;
+    let now = exchange.known.confirmed(&client).await?.version;
     let version = match key.earlier(&client, now).await? {
         Some(Earlier::Receipt(record)) => Some(key.version_of_receipt(&client, record.id, now).await?),
         Some(Earlier::Transaction(version)) => Some(version),

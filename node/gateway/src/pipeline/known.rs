@@ -46,13 +46,21 @@ impl Origin {
 }
 
 impl Known {
-    /// What a position means now.
+    /// What a position means now for a read.
     pub async fn resolve(&self, client: &Client, position: Position) -> Result<State, ClientError> {
         // Boxed, so that it does not enlarge the future of every request.
-        let Place { version, log, .. } = Box::pin(client.version_of(position)).await?;
+        Ok(self.state_of(client, Box::pin(client.version_to_read(position)).await?))
+    }
+
+    /// The latest version as a quorum confirms it. A write or its outcome must not depend on clocks.
+    pub async fn confirmed(&self, client: &Client) -> Result<State, ClientError> {
+        Ok(self.state_of(client, Box::pin(client.version_of(Position::Latest)).await?))
+    }
+
+    fn state_of(&self, client: &Client, Place { version, log, .. }: Place) -> State {
         let log = log.unwrap_or(LogIdentity(0));
         *self.log.lock().unwrap_or_else(PoisonError::into_inner) = Some(log);
-        Ok(State { version, origin: Origin::of(log, client) })
+        State { version, origin: Origin::of(log, client) }
     }
 
     /// The origin by the log that was last asked for. That suffices to label a result: an outdated label matches nothing,

@@ -88,7 +88,7 @@ impl Lease {
             member.promised_until = member.promised_until.max(asked + promise.lasts.mul_f64(1.0 - DRIFT));
         }
         member.echo = Some(Echo { sent: promise.clock, heard: now });
-        member.round_trip.add(now, now - asked);
+        member.round_trip.add(now, now.saturating_sub(asked));
         if let Some(lag) = promise.lag {
             member.lag.add(now, lag);
         }

@@ -49,7 +49,7 @@ impl Reading {
         let wall = clock_error.map(|error| {
             let unix = env.unix_time();
             // The thread may have waited between the two clocks.
-            WallTime { unix, error: error + (env.steady_time() - steady) }
+            WallTime { unix, error: error + env.steady_time().saturating_sub(steady) }
         });
         Reading { steady, wall }
     }

@@ -78,6 +78,7 @@ impl Changes {
             let written = match step {
                 Step::Nothing => {
                     let index = LogIndex(group.committed().map_or(plan.at.0, |id| id.index));
+                    group.hold.release_of(index.0).await;
                     return Ok(Some(LogChangeReply { plan, done: Some(Version { epoch: known.epoch, index }) }));
                 }
                 Step::Wait if group.env.now() >= wait_until => {
