@@ -45,7 +45,7 @@ pub struct Timed {
 /// As [`super::run`], for this story.
 pub async fn run(options: Options, home: &Path) -> Result<(ReadsReport, Local)> {
     let introduction = "This demo runs three datacenters on this machine, and shows what fresh reads\n\
-                        cost in each of them. It takes half a minute.";
+                        cost in each of them. It takes a quarter of a minute.";
     let mut tour = Tour::start(home, options.lab, options.json, introduction).await?;
     tour.heading("2. Load data");
     tour.load(options.data).await?;
@@ -125,8 +125,7 @@ impl Tour {
         self.cluster.read_topology(file)?;
 
         self.narrator.doing("restarting the log nodes");
-        let nodes = Vec::from_iter(self.cluster.topology().nodes_with(Role::Log).map(|node| node.name.clone()));
-        self.cluster.kill(&nodes).await;
+        self.cluster.kill(&self.nodes_with(Role::Log)).await;
         self.cluster.start_missing().await?;
 
         self.narrator.doing("waiting for the leader to return to Virginia");
@@ -136,10 +135,17 @@ impl Tour {
             Ok(())
         };
         self.until(is_back).await?;
-        checks::until_serving(&self.env, &self.clients, PATIENCE).await?;
-        // Api nodes probe a log node that was down once a second.
-        self.env.sleep(Duration::from_secs(2)).await;
-        Ok(())
+
+        // An api node would go on writing through the log node that was back first.
+        for node in self.nodes_with(Role::Api) {
+            self.cluster.restart(&node).await?;
+        }
+        self.connect().await?;
+        checks::until_serving(&self.env, &self.clients, PATIENCE).await
+    }
+
+    fn nodes_with(&self, role: Role) -> Vec<Name> {
+        self.cluster.topology().nodes_with(role).map(|node| node.name.clone()).collect()
     }
 
     /// Writes in each datacenter, and at once looks for that write in all of them.
