@@ -25,10 +25,10 @@ use std::time::Duration;
 pub struct Args {
     /// A SPARQL 1.1 query; - reads it from stdin, @FILE from a file
     sparql: String,
-    /// The version to read: latest (includes all committed writes), recent (fastest), or a past version as INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
-    #[arg(long, default_value = "latest", allow_hyphen_values = true)]
+    /// The version to read: latest (includes all committed writes; the default, unless a token has an age), recent (fastest), or a past version as INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
+    #[arg(long, allow_hyphen_values = true)]
     #[arg(default_value_if("max_age", ArgPredicate::IsPresent, "recent"))]
-    at: String,
+    at: Option<String>,
     /// Read a recent version that has every write older than this, such as 200ms
     #[arg(long, value_name = "DURATION", value_parser = super::duration::parse)]
     max_age: Option<Duration>,
@@ -92,11 +92,16 @@ impl Format {
 const ROWS: usize = 1000;
 
 impl Args {
-    /// The parameter that names its position to a gateway. One of an earlier release ignores an age, and then reads the latest version.
-    fn position_parameter(&self) -> (&'static str, String) {
-        match self.max_age.filter(|_| self.at == "recent") {
-            Some(max_age) => ("max-age", max_age.as_secs_f64().to_string()),
-            None => ("at", self.at.clone()),
+    fn at(&self) -> &str {
+        self.at.as_deref().unwrap_or("latest")
+    }
+
+    /// The parameter that names its position to a gateway; none leaves that to the token. A gateway of an earlier release ignores an
+    /// age, and then reads the latest version.
+    fn position_parameter(&self) -> Option<(&'static str, String)> {
+        match self.max_age.filter(|_| self.at() == "recent") {
+            Some(max_age) => Some(("max-age", max_age.as_secs_f64().to_string())),
+            None => self.at.clone().map(|at| ("at", at)),
         }
     }
 
@@ -107,7 +112,7 @@ impl Args {
 }
 
 pub fn run(args: Args, target: Option<Target>) -> Result<()> {
-    let has_choice = matches!(args.at.as_str(), "latest" | "recent");
+    let has_choice = matches!(args.at(), "latest" | "recent");
     ensure!(
         has_choice || args.max_age.is_none(),
         "--at names one version, which --max-age cannot change: give only one of them"
@@ -119,7 +124,7 @@ pub fn run(args: Args, target: Option<Target>) -> Result<()> {
     }
     runtime()?.block_on(args.connection.with_client(async |client| {
         let client = &args.max_age.map_or_else(|| client.clone(), |max_age| client.with_max_age(max_age));
-        let position = position_of(&args.at, client).await?;
+        let position = position_of(args.at(), client).await?;
         // The author knows the prefixes of today. A load stores its own after its facts.
         let of_prefixes = if let Position::Exact(version) = position { Position::AtLeast(version) } else { position };
         let known = match args.needs_prefixes(&text) {
@@ -150,11 +155,13 @@ pub fn run(args: Args, target: Option<Target>) -> Result<()> {
 }
 
 async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<()> {
-    let when: When = args.at.parse().context("--at")?;
-    let (name, position) = args.position_parameter();
-    let of_prefixes = if matches!(when, When::Latest | When::Recent) { position.as_str() } else { "recent" };
+    let when: When = args.at().parse().context("--at")?;
+    let position = args.position_parameter();
+    let position = Vec::from_iter(position.iter().map(|(name, value)| (*name, value.as_str())));
+    let of_prefixes =
+        if matches!(when, When::Latest | When::Recent) { position.as_slice() } else { &[("at", "recent")] };
     let known = match args.needs_prefixes(text) {
-        true => gateway.known_prefixes((name, of_prefixes)).await?,
+        true => gateway.known_prefixes(of_prefixes).await?,
         false => Prefixes::common(),
     };
     let written = args.bindings.written(text, Request::Query, &known)?;
@@ -165,14 +172,15 @@ async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<(
     args.bindings.check(gateway).await?;
     if args.explain || args.analyze {
         check_plan_format(args.format)?;
-        let parameters = [(name, position.as_str()), ("analyze", &args.analyze.to_string())];
+        let analyze = args.analyze.to_string();
+        let parameters = [&position[..], &[("analyze", analyze.as_str())]].concat();
         let url = args.bindings.in_url(gateway.url_to_read("api/plan", args.visible, &parameters))?;
         let request = gateway.query(url, written.complete());
         return write_plan(&remote::plan(gateway, request).await?, args.analyze, args.format, written.prefixes());
     }
 
-    let url =
-        args.bindings.in_url(gateway.url_to_read("sparql", args.visible, &[(name, &position), ("notice", "true")]))?;
+    let parameters = [&position[..], &[("notice", "true")]].concat();
+    let url = args.bindings.in_url(gateway.url_to_read("sparql", args.visible, &parameters))?;
     let response = gateway.read(gateway.query_for_result(url, written.complete())).await?;
     let header = |name| response.headers().get(name).and_then(|value| value.to_str().ok());
     if let Some((version, time)) = header("beam-version").zip(header("beam-time")) {
@@ -180,7 +188,7 @@ async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<(
     }
     let found = remote::read(gateway, response, async |rows| print(rows, args.format, written.prefixes()).await);
     if found.await? == Found::Nothing {
-        hint::through_gateway(gateway, &written, args.visible, &args.at).await;
+        hint::through_gateway(gateway, &written, args.visible, args.at()).await;
     }
     Ok(())
 }

@@ -64,8 +64,8 @@ struct Create {
     /// It may use SERVICE and LOAD, with the URLs that topology.toml allows
     #[arg(long)]
     federate: bool,
-    /// Unless a request says otherwise, it reads a recent version that is at most this old, such as 200ms, instead of the latest
-    #[arg(long = "max-age", value_name = "DURATION", value_parser = milliseconds)]
+    /// Its reads get a version that is at most this old, such as 200ms, unless they name an age, `latest` or one version
+    #[arg(long = "max-age", value_name = "DURATION", value_parser = age_in_milliseconds)]
     max_age_ms: Option<NonZero<u32>>,
     #[command(flatten)]
     report: Report,
@@ -193,6 +193,12 @@ fn revoke(file: &Path, name: &Name, report: Report) -> Result<()> {
 fn milliseconds(text: &str) -> Result<NonZero<u32>, String> {
     let ms = NonZero::new((duration::seconds(text)? * 1e3) as u32);
     ms.ok_or_else(|| "write a duration of at least 1ms".to_owned())
+}
+
+fn age_in_milliseconds(text: &str) -> Result<NonZero<u32>, String> {
+    Some(milliseconds(text)?)
+        .filter(|ms| *ms < NonZero::<u32>::MAX)
+        .ok_or_else(|| "write an age of at most 49d".to_owned())
 }
 
 fn list(tokens: &[Token], output: Output) -> Result<()> {

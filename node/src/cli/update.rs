@@ -83,7 +83,7 @@ struct Notice {
 async fn through_gateway(args: &Args, text: &str, gateway: &Gateway) -> Result<()> {
     let known = match Written::undeclared(text).is_empty() {
         true => Prefixes::common(),
-        false => gateway.known_prefixes(("at", "latest")).await?,
+        false => gateway.known_prefixes(&[("at", "latest")]).await?,
     };
     let written = args.bindings.written(text, Request::Update, &known)?;
     // The gateway would count places in the text with its added prefixes, and would resolve relative IRIs against its own URL.

@@ -75,6 +75,10 @@ fn without_a_quorum_a_read_works_only_within_its_greatest_age() {
         get(token, more).expect(503);
     }
     gateway.get("/store?default&max-age=1h").bearer_auth(&strict).expect(200);
+    let ask_with = |token: &str| {
+        home.run(format!("query --timeout 1 ASK{{}} --url http://{} --token {token}", gateway.address()).as_str())
+    };
+    assert_eq!((ask_with(&patient).as_deref(), ask_with(&strict).is_ok()), (Ok("true"), false));
     for way in [String::new(), format!("--url http://{} --token {strict}", gateway.address())] {
         let ask = |age: &str| home.run(format!("query --timeout 1 --max-age {age} ASK{{}} {way}").trim());
         assert_eq!((ask("1h").as_deref(), ask("1ms").is_ok()), (Ok("true"), false), "{way}");

@@ -12,8 +12,8 @@ const MARGIN: f64 = 6.0;
 
 pub fn sentence(writes_per_second: u32) -> String {
     format!(
-        "The median time of {PAGE} look-ups, one after the other, while clients write {writes_per_second} facts a second. Behind it: \
-         the median of these writes, which pay for local reads."
+        "The median time of {PAGE} look-ups, one after the other, while clients write {writes_per_second} facts a second. The second \
+         figure is the median time of a write. A local read waits while a write is due within the error of the clocks."
     )
 }
 

@@ -92,7 +92,7 @@ fn details(title: &str, table: &str) -> String {
 }
 
 fn positions(run: &Run) -> String {
-    let header = ["position", "from", "look-up, p50, ms", "p99", "page, p50", "write, p50"];
+    let header = ["position", "from", "look-up, p50, ms", "p99, ms", "page, p50, ms", "write, p50, ms"];
     let row = |cost: &PositionCost| {
         [vec![cost.name(), cost.datacenter.to_string()], cost.figures().map(plain).into()].concat()
     };

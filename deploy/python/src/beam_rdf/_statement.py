@@ -129,7 +129,7 @@ def position_fields(at: At | None, max_age: float | timedelta | None) -> dict[st
         return fields
 
     seconds = max_age.total_seconds() if isinstance(max_age, timedelta) else max_age
-    if not isinstance(seconds, (int, float)) or not 0 <= seconds < math.inf:
+    if isinstance(seconds, bool) or not isinstance(seconds, (int, float)) or not 0 <= seconds < math.inf:
         raise ValueError(f"`max_age` is a number of seconds or a timedelta, and not negative: not {max_age!r}")
     return {**fields, "max-age": repr(float(seconds))}
 

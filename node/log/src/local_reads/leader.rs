@@ -26,6 +26,8 @@ use std::time::Duration;
 const STREAMS: usize = 16;
 /// The pause before the statements to a member begin again.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// A change is logged when it has lasted this long.
+const LOGGED_AFTER: Duration = Duration::from_secs(1);
 
 /// See the top of this file.
 pub(crate) struct Leader {
@@ -46,6 +48,28 @@ pub(crate) struct Term {
     /// The length of the hold at the last statement, and of the promises that it needs.
     hold: Duration,
     promise: Duration,
+    /// Whether local reads were logged as in effect, and when that was last true.
+    is_logged: bool,
+    agreed_at: Duration,
+}
+
+impl Term {
+    /// Logs when local reads have begun or ended. A lost packet or a change of members is no news.
+    fn log_change(&mut self, has_lease: bool, now: Duration) {
+        if has_lease == self.is_logged || self.agreed_at.is_zero() {
+            self.agreed_at = now;
+        } else if now > self.agreed_at + LOGGED_AFTER {
+            (self.is_logged, self.agreed_at) = (has_lease, now);
+            match has_lease {
+                true => {
+                    tracing::info!("local reads are in effect: new entries are held for {} ms", self.hold.as_millis())
+                }
+                false => {
+                    tracing::warn!("local reads have ended: no majority of the voters gives promises to this leader")
+                }
+            }
+        }
+    }
 }
 
 /// The newest statement, without an echo.
@@ -148,7 +172,9 @@ impl Leader {
         term.hold = if is_held { term.lease.hold(me, &leads.voters, write_time, now) } else { Duration::ZERO };
         term.promise = term.lease.promise_for(term.hold, me, &leads.voters, now);
 
-        let leased = term.lease.end(me, &leads.voters).checked_sub(now).filter(|_| term.vote == Some(vote))?;
+        let leased = term.lease.end(me, &leads.voters).checked_sub(now).filter(|_| term.vote == Some(vote));
+        term.log_change(leased.is_some(), now);
+        let leased = leased?;
         Some(now + self.store.promise(vote, term.hold.min(leased))?)
     }
 

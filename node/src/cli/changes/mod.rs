@@ -127,7 +127,7 @@ fn explain(error: ClientError) -> anyhow::Error {
 
 async fn through_gateway(args: &Args, graphs: &[IriOption], gateway: &Gateway, output: &mut Output) -> Result<()> {
     let prefixes = match graphs.iter().any(IriOption::is_prefixed) {
-        true => gateway.known_prefixes(("at", "recent")).await?,
+        true => gateway.known_prefixes(&[("at", "recent")]).await?,
         false => Prefixes::common(),
     };
     let graphs = graph_set(graphs, &prefixes)?.unwrap_or_default();

@@ -89,7 +89,7 @@ async fn stored_contexts(gateway: &Gateway) -> StoredContexts {
 async fn read_iris(args: &Args, gateway: &Gateway, options: &mut Options) -> Result<()> {
     let (graph, base) = args.read.iris()?;
     let is_prefixed = graph.iter().chain(&base).any(|iri| iri.is_prefixed());
-    let prefixes = if is_prefixed { gateway.known_prefixes(("at", "latest")).await? } else { Prefixes::common() };
+    let prefixes = if is_prefixed { gateway.known_prefixes(&[("at", "latest")]).await? } else { Prefixes::common() };
     if let Some(graph) = graph {
         let exists = async |iri: &str| match gateway
             .read(gateway.request(Method::HEAD, gateway.url("store", &[("graph", iri)])))

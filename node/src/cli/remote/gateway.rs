@@ -209,14 +209,14 @@ impl Gateway {
         Ok(body)
     }
 
-    /// The prefixes that need no declaration, at the position that a parameter names. A caller who may not read the settings gets the
+    /// The prefixes that need no declaration, at the position that the parameters name. A caller who may not read the settings gets the
     /// common ones.
-    pub async fn known_prefixes(&self, position: (&str, &str)) -> Result<Prefixes> {
+    pub async fn known_prefixes(&self, position: &[(&str, &str)]) -> Result<Prefixes> {
         #[derive(Deserialize)]
         struct Settings {
             prefixes: BTreeMap<String, String>,
         }
-        let url = self.url_to_read("api/settings", Visible::default(), &[position]);
+        let url = self.url_to_read("api/settings", Visible::default(), position);
         match self.read(self.request(Method::GET, url)).await {
             Ok(response) => Ok(Prefixes::of_database(&json::<Settings>(self, response).await?.prefixes)),
             Err(failure) if failure.status.is_some_and(|status| status.is_client_error()) => Ok(Prefixes::common()),
