@@ -116,7 +116,7 @@ fn fuseki_constructs_graphs_and_names_stored_blank_nodes() {
         query(&beam, FUSEKI, construct).header("accept", "application/n-triples").expect(200).text(),
         "<urn:c> <urn:in> <urn:g> .\n"
     );
-    query(&beam, OWN, construct).refused(400, "takes only triples");
+    query(&beam, OWN, construct).refused(400, "is an extension of Jena");
 
     for pattern in ["<_:a:1> ?p ?o", "?s ?p ?o FILTER(?s = <_:a:1>)", "VALUES ?s { <_:a:1> } ?s ?p ?o"] {
         assert_eq!(query(&beam, FUSEKI, &format!("SELECT ?o {{ {pattern} }}")).rows(), "_:b", "{pattern}");

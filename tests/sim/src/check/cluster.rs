@@ -54,7 +54,9 @@ fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
     let peers = site.machines().len() + site.clients.len() + 3;
     let log_nodes = site.machines_that(|machine| machine.has(Role::Log)).len();
     let views = site.machines_that(|machine| machine.has(Role::View)).len();
-    let own = [(Role::Log, 31 + 17 * log_nodes), (Role::View, 29 + 4 * views), (Role::Api, 32)];
+    // A member serves the streams of statements and a few renewals, and a leader has two tasks for each member.
+    let of_local_reads = if site.scenario.has_local_reads() { 22 + 2 * log_nodes } else { 0 };
+    let own = [(Role::Log, 32 + 17 * log_nodes + of_local_reads), (Role::View, 29 + 4 * views), (Role::Api, 32)];
     own.into_iter().filter(|(role, _)| machine.has(*role)).map(|(_, own)| own + 4 * peers).sum()
 }
 

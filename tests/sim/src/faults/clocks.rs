@@ -55,6 +55,5 @@ pub async fn stop(fault: &Fault<'_>) {
 /// Only the clocks of log nodes can make a read stale, and only with local reads.
 fn excuse<'a>(fault: &Fault<'a>, machine: &Machine) -> Option<WrongClock<'a>> {
     let site = fault.site;
-    let has_local_reads = site.scenario.topology.log.read_lease || site.scenario.has(Kind::LocalReadsSwitched);
-    (has_local_reads && machine.has(Role::Log)).then(|| site.recorder.wrong_clock())
+    (site.scenario.has_local_reads() && machine.has(Role::Log)).then(|| site.recorder.wrong_clock())
 }

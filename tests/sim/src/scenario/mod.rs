@@ -166,6 +166,11 @@ impl Scenario {
         Kind::OF_SHARED_BUCKET.iter().any(|kind| self.has_planned(*kind))
     }
 
+    /// Whether the cluster has local reads at any time.
+    pub fn has_local_reads(&self) -> bool {
+        self.topology.log.read_lease || self.has(Kind::LocalReadsSwitched)
+    }
+
     pub fn has(&self, kind: Kind) -> bool {
         self.events.iter().any(|event| event.kind == kind)
     }
