@@ -73,7 +73,11 @@ impl LeaderClock {
     /// Wall clocks count only if the messages could have contradicted them.
     fn narrow(&mut self, bounds: Bounds, theirs: Reading, ours: Reading) -> Option<Bounds> {
         let is_checked = bounds.upper.is_finite() && ours.steady >= self.speed_doubted_until;
-        let (their_wall, our_wall) = theirs.wall.zip(ours.wall).filter(|_| is_checked)?;
+        if !is_checked {
+            return None;
+        }
+
+        let (their_wall, our_wall) = (theirs.wall?, ours.wall?);
         let (stated, error) = (theirs.steady.as_secs_f64(), (their_wall.error + our_wall.error).as_secs_f64());
         let spread = error * (1.0 + DRIFT);
         let by_wall = Bounds { lower: stated - spread, upper: stated + spread };

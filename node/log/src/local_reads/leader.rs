@@ -172,7 +172,8 @@ impl Leader {
         term.hold = if is_held { term.lease.hold(me, &leads.voters, write_time, now) } else { Duration::ZERO };
         term.promise = term.lease.promise_for(term.hold, me, &leads.voters, now);
 
-        let leased = term.lease.end(me, &leads.voters).checked_sub(now).filter(|_| term.vote == Some(vote));
+        let is_same_term = term.vote == Some(vote);
+        let leased = if is_same_term { term.lease.end(me, &leads.voters).checked_sub(now) } else { None };
         term.log_change(leased.is_some(), now);
         let leased = leased?;
         Some(now + self.store.promise(vote, term.hold.min(leased))?)
@@ -250,7 +251,8 @@ impl Leader {
         let mut sent = None;
         loop {
             for call in &mut calls {
-                let statement = newest.wait_for(|newest| newest.filter(|_| *newest != sent)).await;
+                let unsent = |newest: &Option<Statement>| if *newest == sent { None } else { *newest };
+                let statement = newest.wait_for(unsent).await;
                 sent = Some(statement);
                 let echo = self.term().lease.echo(id);
                 call.send(&encode(&Statement { echo, ..statement })).await?;

@@ -39,7 +39,7 @@ enum Version {
     /// The first renewal is under way.
     #[default]
     Unknown,
-    /// It has answered last with a promise, or has never answered.
+    /// The member's last answer was a promise, or the member has never answered.
     Current,
     Earlier,
 }
