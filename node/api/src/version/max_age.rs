@@ -20,7 +20,7 @@ impl Versions {
         bounded: Option<Bounded>,
         deadline: Instant,
     ) -> Result<Version, CallError> {
-        let Some(Bounded { position, max_age }) = bounded.filter(|_| position == Position::Latest) else {
+        let (Position::Latest, Some(Bounded { position, max_age })) = (position, bounded) else {
             return self.resolve(position, deadline).await;
         };
         let now = self.moment();
@@ -42,7 +42,8 @@ impl Versions {
         let mut questions = FuturesUnordered::new();
         let mut last_asked = self.env.now();
         loop {
-            let pause = self.ends().pause(self.uptime()).filter(|_| questions.len() < QUESTIONS_MAX);
+            let has_room = questions.len() < QUESTIONS_MAX;
+            let pause = if has_room { self.ends().pause(self.uptime()) } else { None };
             tokio::select! { biased;
                 // A read that finds no answer asks by itself, and gets the error.
                 Some(answer) = questions.next() => if let Err(error) = answer {
