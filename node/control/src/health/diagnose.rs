@@ -235,14 +235,16 @@ fn single_node<'a>(reports: &Reports<'a>) -> Option<&'a Name> {
 /// The log nodes and views of the topology of which the api node has no address.
 fn undiscovered(reports: &Reports<'_>) -> Vec<Name> {
     let Reports { status, load, topology, .. } = reports;
-    // A free spare has no view to report. Only the load says whether the api node knows it.
-    let is_known_spare = |node: &Node| {
-        node.is_spare() && load.is_none_or(|(_, load)| load.views.iter().any(|known| known.node == node.name))
+    // A free spare has no view to report, and neither has a node that a spare has replaced. Only the load says whether the api node
+    // knows these.
+    let is_known = |node: &Node| match load {
+        Some((_, load)) => load.views.iter().any(|known| known.node == node.name),
+        None => node.is_spare(),
     };
     let is_missing = |node: &&Node| {
         let as_log = node.has_role(Role::Log) && status.log.iter().all(|known| known.node != node.name);
         let as_view = node.has_role(Role::View) && status.views.iter().all(|known| known.node != node.name);
-        as_log || (as_view && !is_known_spare(node))
+        as_log || (as_view && !is_known(node))
     };
     topology.nodes.iter().filter(is_missing).map(|node| node.name.clone()).collect()
 }

@@ -49,6 +49,8 @@ enum Command {
         #[arg(key)]
         committed: Option<u64>,
     },
+    /// These view nodes respond, and have no views any more.
+    Emptied(Vec<String>),
     /// The views of the topology have all roles.
     AllRoles,
     /// The leader lists these log nodes as learners.
@@ -120,6 +122,7 @@ struct Cluster {
     log: Vec<(Name, Name, Reachable, u64)>,
     leader: Option<Name>,
     views: Vec<(Name, Name, Option<ViewStatusReply>)>,
+    emptied: Vec<Name>,
     ejected: Vec<Name>,
     full: Vec<Name>,
     warnings: Vec<(Name, String)>,
@@ -153,6 +156,7 @@ impl Cluster {
             log: vec![],
             leader: None,
             views: vec![],
+            emptied: vec![],
             ejected: vec![],
             full: vec![],
             warnings: vec![],
@@ -246,7 +250,13 @@ impl Cluster {
             datacenter: datacenter.clone(),
             status: if *state == Reachable::Up { Ok(self.log_info(i)) } else { Err(timed_out()) },
         });
-        let views = self.views.iter().map(|(node, datacenter, status)| NodeStatus {
+        let (emptied, views): (Vec<_>, Vec<_>) = self.views.iter().partition(|(node, ..)| self.emptied.contains(node));
+        let known = emptied.into_iter().map(|(node, datacenter, _)| NodeStatus {
+            node: node.clone(),
+            datacenter: datacenter.clone(),
+            status: Err("it has no view".into()),
+        });
+        let views = views.into_iter().map(|(node, datacenter, status)| NodeStatus {
             node: node.clone(),
             datacenter: datacenter.clone(),
             status: status.clone().ok_or_else(timed_out),
@@ -268,7 +278,7 @@ impl Cluster {
             running: 0,
             waiting: 0,
             refused: 0,
-            views: vec![],
+            views: known.collect(),
         };
         let up = (0..self.log.len()).filter(|i| self.log[*i].2 == Reachable::Up);
         let checked = up.filter(|i| !self.stopping.contains(&self.log[*i].0));
@@ -342,6 +352,7 @@ impl goldenscript::Runner for Cluster {
                 self.views.push((node, datacenter, status));
                 self.views.sort_by(|a, b| a.0.cmp(&b.0));
             }
+            Command::Emptied(nodes) => self.emptied = names(nodes),
             Command::AllRoles => self.topology.nodes.iter_mut().for_each(|node| node.roles = Role::ALL.into()),
             Command::Learners(nodes) => self.learners = names(nodes),
             Command::Superseded(nodes) => self.superseded = names(nodes),
@@ -380,7 +391,7 @@ impl goldenscript::Runner for Cluster {
 
 #[test]
 fn stories() {
-    stories::run("src/health/stories", 17, Cluster::new);
+    stories::run("src/health/stories", 18, Cluster::new);
 }
 
 #[test]
