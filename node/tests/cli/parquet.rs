@@ -12,7 +12,9 @@ const LONG_TEXTS: usize = 2200;
 
 /// The rows of a query that DuckDB runs in the cluster's directory.
 fn duckdb(cluster: &Cluster, sql: &str) -> Value {
-    let script = "import duckdb, json, sys; print(json.dumps(duckdb.sql(sys.argv[1]).fetchall()))";
+    // A slow query would print a progress bar.
+    let script = "import duckdb, json, sys; duckdb.sql('SET enable_progress_bar = false'); \
+                  print(json.dumps(duckdb.sql(sys.argv[1]).fetchall()))";
     let output = cluster.home.command_of(python(), &["-c", script, sql]).output().unwrap();
     serde_json::from_str(&succeeds(&output)).unwrap()
 }
