@@ -170,6 +170,10 @@ impl Change {
                 }
                 Change::Facts { clear, deletes: Vec::new(), inserts }
             }
+            // Its own writes would conflict with most readers of the graph, and so hide whether the clear does.
+            Change::Facts { clear: clear @ Some(_), .. } if chance.one_in(2) => {
+                Change::Facts { clear, deletes: Vec::new(), inserts: Vec::new() }
+            }
             change => change,
         }
     }
