@@ -171,6 +171,7 @@ fn other_extensions_are_named_with_their_remedy() {
             "Virtuoso's functions, which Beam does not serve: search with text:query",
         ),
         ("SELECT ?s { ?o bds:search 'a' }", "text:query"),
+        ("SELECT * { ?s <http://www.ontotext.com/path#findPath> ?o }", "write a property path"),
         ("SELECT * { LET (?a := 1) }", "BIND("),
         ("SELECT (MODE(?n) AS ?m) { ?s :n ?n }", "GROUP BY"),
         ("SELECT (afn:strjoin('-', 'a', 'b') AS ?x) {}", "CONCAT"),

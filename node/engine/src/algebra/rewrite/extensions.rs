@@ -6,7 +6,7 @@ use crate::{QueryError, Result};
 use beam_sparql::algebra::Path;
 
 /// What to do instead, and the beginnings of the IRIs.
-const EXTENSIONS: [(&str, &[&str]); 6] = [
+const EXTENSIONS: [(&str, &[&str]); 7] = [
     (
         "search with <http://jena.apache.org/text#query> in a triple of its own (docs/query/text-search.md)",
         &[
@@ -51,6 +51,7 @@ const EXTENSIONS: [(&str, &[&str]); 6] = [
             "tag:stardog:api:property:strict",
         ],
     ),
+    ("write a property path such as :p+ or :p{1,3}", &["http://www.ontotext.com/path#"]),
     (
         "see docs/start/migrating.md for what takes its place",
         &[
@@ -58,7 +59,6 @@ const EXTENSIONS: [(&str, &[&str]); 6] = [
             "http://www.ontotext.com/owlim/",
             "http://www.ontotext.com/graphdb/",
             "http://www.ontotext.com/plugins/",
-            "http://www.ontotext.com/path#",
             "http://www.ontotext.com/proof/",
             "http://www.ontotext.com/at/",
             "http://www.ontotext.com/gpt/",
