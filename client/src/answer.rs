@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::report::Notice;
+use crate::rows::EncodedRows;
 use beam_wire::env::Env;
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::message::notice::Noticed;
@@ -10,7 +11,7 @@ use beam_wire::quic::untyped::Replies;
 use beam_wire::term::Term;
 use beam_wire::{CallError, Code, Name, Version};
 use futures::stream::{self, Stream};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use tokio::time::Instant;
 
 /// A row of a SELECT: one term for each variable in [`Answer::variables`]; none for an unbound variable.
@@ -25,7 +26,7 @@ pub struct Answer {
     replies: Box<Replies>,
     env: Env,
     deadline: Instant,
-    ready: VecDeque<Row>,
+    ready: EncodedRows,
     reads: Reads,
     summary: Option<Summary>,
     notice: Option<Box<Notice>>,
@@ -79,9 +80,9 @@ impl Answer {
         deadline: Instant,
     ) -> Result<Answer, CallError> {
         let no_head = || CallError::elsewhere(Code::Internal, "the result has no head");
-        let head = next_reply(&mut replies).await?.map(|head| head.reply);
+        let head = replies.receive().await?.map(|head| Noticed::decode(&head)).transpose()?.map(|head| head.reply);
         let Some(QueryReply::Head { version, shape }) = head else { return Err(no_head()) };
-        let (ready, reads, summary, notice) = (VecDeque::new(), Reads::default(), None, None);
+        let (ready, reads, summary, notice) = (EncodedRows::default(), Reads::default(), None, None);
         let mut answer =
             Answer { node, version, shape, replies, env, deadline, ready, reads, summary, notice, _client: None };
         answer.fill().await?;
@@ -129,8 +130,22 @@ impl Answer {
     /// # Errors
     /// [`ClientError::BrokenOff`] if the stream was interrupted. The rows so far are correct, but not complete.
     pub async fn next(&mut self) -> Result<Option<Row>, ClientError> {
-        self.has_next().await?;
-        Ok(self.ready.pop_front())
+        let mut row = Row::new();
+        Ok(self.next_into(&mut row).await?.then_some(row))
+    }
+
+    /// As [`Answer::next`], but it overwrites a row, and returns false after the last one. It reuses the memory of the terms in
+    /// that row, which is quicker for a program that writes each row somewhere and then forgets it.
+    ///
+    /// # Errors
+    /// As [`Answer::next`].
+    pub async fn next_into(&mut self, row: &mut Row) -> Result<bool, ClientError> {
+        if self.ready.is_empty() && !self.has_next().await? {
+            return Ok(false);
+        }
+        let broken_off = |error| ClientError::BrokenOff { node: self.node.clone(), error: CallError::from(error) };
+        self.ready.read_into(row).map_err(broken_off)?;
+        Ok(true)
     }
 
     /// Waits until it is known whether [`Answer::next`] has another row.
@@ -226,11 +241,17 @@ impl Answer {
 
     /// Receives one reply.
     async fn fill(&mut self) -> Result<(), CallError> {
-        let (reply, notice) = next_reply(&mut self.replies).await?.map(|next| (next.reply, next.notice)).unzip();
+        let received = self.replies.receive().await?;
+        if let Some(rows) = received.as_ref().and_then(EncodedRows::of) {
+            self.ready = rows;
+            return Ok(());
+        }
+        let decoded = received.map(|reply| Noticed::decode(&reply)).transpose()?;
+        let (reply, notice) = decoded.map(|next| (next.reply, next.notice)).unzip();
         self.notice = notice.flatten().map(|notice| Box::new(Notice::of_unusable(notice)));
         match reply {
-            Some(QueryReply::Rows(rows)) => self.ready.extend(rows),
-            Some(QueryReply::Triples(triples)) => self.ready.extend(triples.into_iter().map(|t| t.map(Some).into())),
+            // These lists are empty.
+            Some(QueryReply::Rows(_) | QueryReply::Triples(_)) => {}
             Some(QueryReply::Summary { facts_fetched, requests, hedges }) => {
                 self.summary = Some(Summary { facts_fetched, requests, hedges });
             }
@@ -256,10 +277,6 @@ impl QueryResult {
             Shape::Solutions { .. } | Shape::Graph => None,
         }
     }
-}
-
-async fn next_reply(replies: &mut Replies) -> Result<Option<Noticed<QueryReply>>, CallError> {
-    Ok(replies.receive().await?.map(|reply| Noticed::decode(&reply)).transpose()?)
 }
 
 fn triple(row: Row) -> Option<[Term; 3]> {

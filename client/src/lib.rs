@@ -88,6 +88,7 @@ mod reach;
 mod report;
 mod request;
 mod revert;
+mod rows;
 mod running;
 mod session;
 mod settings;

@@ -144,7 +144,11 @@ impl<W: Write> Rows<W> {
         rows.iter().try_for_each(|row| self.write_row(row))
     }
 
-    fn write_row(&mut self, row: &[Option<Term>]) -> Result<(), WriteError> {
+    /// Writes one row.
+    ///
+    /// # Errors
+    /// As [`Rows::write`].
+    pub fn write_row(&mut self, row: &[Option<Term>]) -> Result<(), WriteError> {
         if row.len() != self.variables.len() {
             return Err(WriteError::Row(format!("{} terms for {} variables", row.len(), self.variables.len())));
         }

@@ -133,7 +133,7 @@ fn send_whole<const N: usize>(
     rows: impl Iterator<Item = [Term; N]>,
 ) -> Result<Response, Problem> {
     for row in rows {
-        serializer.write(row.map(Some).into())?;
+        serializer.write(&mut row.map(Some))?;
     }
     serializer.finish()?;
     Coding::accepted(&exchange.head.headers).respond(media_type, std::mem::take(&mut text.bytes()))
@@ -205,20 +205,18 @@ impl Chunks {
     }
 
     async fn next(&mut self) -> Result<Vec<u8>, Problem> {
-        while self.text.bytes().len() < CHUNK_BYTES {
-            let Some(mut serializer) = self.serializer.take() else { break };
-            match self.window.next(&mut self.answer).await? {
-                Some(mut row) => {
-                    self.case.apply(&mut row).await?;
-                    serializer.write(row)?;
-                    self.rows += 1;
-                    self.serializer = Some(serializer);
-                }
-                None => {
-                    serializer.finish()?;
-                    if let Some(notice) = self.answer.notice() {
-                        self.room.add(self.notice.get_or_init(|| notice.clone()), &mut self.text.bytes());
-                    }
+        // All rows of a chunk are decoded into this one.
+        let mut row = Row::new();
+        self.text.bytes().reserve(if self.rows > 0 { CHUNK_BYTES + CHUNK_BYTES / 8 } else { 0 });
+        while let Some(serializer) = self.serializer.as_mut().filter(|_| self.text.bytes().len() < CHUNK_BYTES) {
+            if self.window.next_into(&mut self.answer, &mut row).await? {
+                self.case.apply(&mut row).await?;
+                serializer.write(&mut row)?;
+                self.rows += 1;
+            } else if let Some(serializer) = self.serializer.take() {
+                serializer.finish()?;
+                if let Some(notice) = self.answer.notice() {
+                    self.room.add(self.notice.get_or_init(|| notice.clone()), &mut self.text.bytes());
                 }
             }
         }
@@ -263,20 +261,20 @@ impl Serializer {
         })
     }
 
-    fn write(&mut self, mut row: Row) -> Result<(), WriteError> {
+    /// It leaves the row as it was.
+    fn write(&mut self, row: &mut [Option<Term>]) -> Result<(), WriteError> {
         match self {
-            Serializer::Rows(rows) => rows.write(&[row]),
-            Serializer::Triples(triples) => triples.write(&[fact_of(row)?.0]),
-            Serializer::Quads(quads) => {
-                fact_of(row).and_then(|(triple, graph)| quads.write_in_graph(&triple, graph.as_ref()))
-            }
-            Serializer::Binary(quads) => fact_of(row).and_then(|(triple, graph)| quads.write(&triple, graph.as_ref())),
-            Serializer::Thrift(quads) => fact_of(row).and_then(|(triple, graph)| quads.fact(&triple, graph.as_ref())),
-            Serializer::RdfJson(quads) => fact_of(row).and_then(|(triple, graph)| quads.write(&triple, graph.as_ref())),
-            Serializer::Constructed { facts, has_graphs } => {
-                row.pop_if(|graph| matches!(graph, Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH));
-                if *has_graphs || row.len() == 3 { facts.write(row) } else { Ok(()) }
-            }
+            Serializer::Rows(rows) => rows.write_row(row),
+            Serializer::Triples(triples) => with_fact(row, |triple, _| triples.write_in_graph(triple, None)),
+            Serializer::Quads(quads) => with_fact(row, |triple, graph| quads.write_in_graph(triple, graph)),
+            Serializer::Binary(quads) => with_fact(row, |triple, graph| quads.write(triple, graph)),
+            Serializer::Thrift(quads) => with_fact(row, |triple, graph| quads.fact(triple, graph)),
+            Serializer::RdfJson(quads) => with_fact(row, |triple, graph| quads.write(triple, graph)),
+            Serializer::Constructed { facts, has_graphs } => match row {
+                [triple @ .., Some(Term::Iri(graph))] if graph == DEFAULT_GRAPH => facts.write(triple),
+                _ if *has_graphs || row.len() == 3 => facts.write(row),
+                _ => Ok(()),
+            },
         }
     }
 
@@ -293,13 +291,18 @@ impl Serializer {
     }
 }
 
-/// The triple in the first three columns of a row, and the graph in the fourth, if it has one.
-fn fact_of(row: Row) -> Result<([Term; 3], Option<Term>), WriteError> {
-    let mut columns = row.into_iter();
-    match std::array::from_fn(|_| columns.next().flatten()) {
-        [Some(subject), Some(predicate), Some(object), graph] => Ok(([subject, predicate, object], graph)),
-        _ => Err(WriteError::Row("a fact without three terms".into())),
-    }
+/// Lends the triple in the first three columns of a row, and the graph in the fourth, if it has one.
+fn with_fact(
+    row: &mut [Option<Term>],
+    write: impl FnOnce(&[Term; 3], Option<&Term>) -> Result<(), WriteError>,
+) -> Result<(), WriteError> {
+    let incomplete = || WriteError::Row("a fact without three terms".into());
+    let (columns, rest) = row.split_first_chunk_mut().ok_or_else(incomplete)?;
+    let [Some(subject), Some(predicate), Some(object)] = std::mem::take(columns) else { return Err(incomplete()) };
+    let triple = [subject, predicate, object];
+    write(&triple, rest.first().and_then(Option::as_ref))?;
+    *columns = triple.map(Some);
+    Ok(())
 }
 
 /// What a serializer has written. It is shared, because serializers keep their output until the end.
@@ -309,7 +312,7 @@ struct Text(Arc<Mutex<Vec<u8>>>);
 impl Text {
     /// The output of a serializer.
     fn output(&self) -> BufWriter<Text> {
-        BufWriter::with_capacity(1024, self.clone())
+        BufWriter::with_capacity(4096, self.clone())
     }
 
     fn bytes(&self) -> MutexGuard<'_, Vec<u8>> {

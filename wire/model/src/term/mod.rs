@@ -8,6 +8,7 @@
 mod family;
 mod id;
 mod inline;
+mod reuse;
 mod serial;
 mod value;
 

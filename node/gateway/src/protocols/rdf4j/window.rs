@@ -37,17 +37,15 @@ impl Window {
         })
     }
 
-    /// The next row of the answer that is in the window.
-    pub async fn next(&mut self, answer: &mut Answer) -> Result<Option<Row>, Problem> {
-        while self.to_return != Some(0)
-            && let Some(row) = answer.next().await?
-        {
-            if self.takes(&row)? {
-                return Ok(Some(row));
+    /// Overwrites a row with the next one of the answer that is in the window. Returns false after the last.
+    pub async fn next_into(&mut self, answer: &mut Answer, row: &mut Row) -> Result<bool, Problem> {
+        while self.to_return != Some(0) && answer.next_into(row).await? {
+            if self.takes(row)? {
+                return Ok(true);
             }
             tokio::task::coop::consume_budget().await;
         }
-        Ok(None)
+        Ok(false)
     }
 
     fn takes(&mut self, row: &Row) -> Result<bool, Problem> {
