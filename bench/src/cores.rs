@@ -46,3 +46,13 @@ impl Cores {
 pub fn usable() -> Result<u32> {
     Ok(sched_getaffinity(None)?.count())
 }
+
+/// Starts something that is bound to the last usable core.
+pub fn on_one_core<T>(start: impl FnOnce() -> T) -> Result<T> {
+    let (all, mut one) = (sched_getaffinity(None)?, CpuSet::new());
+    (0..CpuSet::MAX_CPU).rfind(|core| all.is_set(*core)).into_iter().for_each(|core| one.set(core));
+    sched_setaffinity(None, &one)?;
+    let started = start();
+    sched_setaffinity(None, &all)?;
+    Ok(started)
+}

@@ -1,5 +1,6 @@
 //! A local etcd cluster of three processes, for comparison with the log. The client uses gRPC over HTTP/2 on many connections.
 
+use crate::http_client::metrics;
 use anyhow::{Context, Result, bail, ensure};
 use beam_node::local::ports::free_address;
 use beam_testbed::{Process, eventually};
@@ -10,7 +11,6 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use tempfile::TempDir;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// Flow-control window of streams and connections: much larger than any answer.
@@ -90,14 +90,6 @@ impl Etcd {
 /// A free address for each member.
 pub fn member_addresses() -> std::io::Result<Vec<SocketAddr>> {
     (0..MEMBERS).map(|_| free_address()).collect()
-}
-
-async fn metrics(at: SocketAddr) -> Result<String> {
-    let mut stream = TcpStream::connect(at).await?;
-    stream.write_all(b"GET /metrics HTTP/1.1\r\nhost: etcd\r\nconnection: close\r\n\r\n").await?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text).await?;
-    Ok(text)
 }
 
 /// One connection. Cheap to clone.

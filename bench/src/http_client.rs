@@ -5,8 +5,10 @@ use anyhow::{Context, Result, anyhow, ensure};
 use bytes::{Buf, Bytes, BytesMut};
 use httparse::{EMPTY_HEADER, Response, Status, parse_chunk_size};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use std::net::SocketAddr;
 use std::str::from_utf8;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 const HEADERS_MAX: usize = 32;
 /// The room that a read has at least.
@@ -144,6 +146,15 @@ fn head(bytes: &[u8]) -> Result<Status<(usize, Head)>> {
     let length = header("content-length")?.map(str::parse).transpose()?;
     let location = header("location")?.map(str::to_owned);
     Ok(Status::Complete((used, Head { status: response.code.context("a response has no status")?, length, location })))
+}
+
+/// The response to `GET /metrics`, with its head.
+pub async fn metrics(at: SocketAddr) -> Result<String> {
+    let mut stream = TcpStream::connect(at).await?;
+    stream.write_all(format!("GET /metrics HTTP/1.1\r\nhost: {at}\r\nconnection: close\r\n\r\n").as_bytes()).await?;
+    let mut text = String::new();
+    stream.read_to_string(&mut text).await?;
+    Ok(text)
 }
 
 #[cfg(test)]

@@ -144,6 +144,8 @@ enum Bench {
     Wordings(query::broad::wordings::Args),
     /// Load and query with 1, 2, 4 and 8 partitions: CPU time of the busiest process and of all, bytes and requests
     Scale(query::scale::Args),
+    /// Load and query with a view on one core and on all: time, and the share of it that only one core can do
+    Cores(query::cores::Args),
 }
 
 fn main() -> ExitCode {
@@ -204,6 +206,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Query(args) => query::run(args)?,
         Bench::Broad(args) => query::broad::run(args)?,
         Bench::Wordings(args) => query::broad::wordings::run(args)?,
+        Bench::Cores(args) => query::cores::run(args)?,
         Bench::Scale(args) => query::scale::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };

@@ -27,6 +27,7 @@ use beam_certs::Credentials;
 use beam_control::health::Restoring;
 use beam_control::telemetry::audit::Audit;
 use beam_control::truncation::TruncateOptions;
+use beam_cores::Cores;
 use beam_disk::private;
 use beam_disk::{Disk, open_or_unavailable};
 use beam_engine::Pool;
@@ -122,6 +123,7 @@ impl NodeOptions {
         let memory = MemoryPlan::of(Path::new("/"), &topology, node);
         let defaults = StoreOptions::default();
         let cache_bytes = memory.map_or(defaults.cache_bytes, |memory| memory.cache_bytes);
+        let cores = if env.is_simulated() { Cores::default() } else { Cores::of_process() };
         Ok(NodeOptions {
             watch,
             memory,
@@ -132,7 +134,7 @@ impl NodeOptions {
             log_disk,
             log_store: log_options(&topology, node).store,
             view_directory: directory.join("view"),
-            view_store: StoreOptions { cache_bytes, sizes: env.sizes().clone(), ..defaults },
+            view_store: StoreOptions { cache_bytes, sizes: env.sizes().clone(), cores, ..defaults },
             reset_key: reset_key(env, &directory.join("reset.key"))?,
             credentials,
             certs: Some(certs.to_owned()),

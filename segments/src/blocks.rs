@@ -3,6 +3,7 @@
 use crate::column::VALUES_MAX as PAGE_ROWS;
 use crate::error::Result;
 use crate::lifetimes::Lifetimes;
+use crate::memory::Key;
 use crate::page::PageReader;
 use crate::segment::Segment;
 use crate::table::{Block, PageOfTable, Table, join};
@@ -11,11 +12,12 @@ use std::sync::Arc;
 
 /// More rows of a key are not cached.
 const KEY_ROWS_MAX: usize = 32;
+const ALL_ROWS: Range<u64> = 0..u64::MAX;
 
 /// The number of a table, the length of a prefix, and its local ids.
 pub(crate) type Prefix = (u8, u8, [u32; 4]);
 /// The position of the first row with a prefix, and all such rows with the indexes of their insertion.
-pub(crate) type KeyRows = (u64, Arc<[([u32; 4], u64)]>);
+type KeyRows = (u64, Box<[([u32; 4], u64)]>);
 
 /// Reads rows a page at a time.
 pub struct Blocks {
@@ -24,6 +26,8 @@ pub struct Blocks {
     table: Table,
     prefix: Vec<u32>,
     pages: Range<usize>,
+    /// The positions outside of which no row is read.
+    rows: Range<u64>,
     /// Pages that have none of these are skipped.
     wanted: Lifetimes,
     /// The block has rows that were not returned yet.
@@ -40,6 +44,7 @@ impl Segment {
             table,
             prefix: prefix.to_vec(),
             pages: self.pages(table, prefix),
+            rows: ALL_ROWS,
             wanted: Lifetimes::ALL,
             is_ahead: false,
             reader: PageReader::default(),
@@ -74,6 +79,19 @@ impl Segment {
         (self.pages(table, &row).start * PAGE_ROWS) as u64
     }
 
+    /// The number of rows that are lower than one. It reads one page at most.
+    pub fn position_of(self: &Arc<Self>, table: Table, row: [u32; 4]) -> Result<u64> {
+        let mut blocks = self.blocks(table, &[]);
+        blocks.skip_to(row);
+        let Some(block) = blocks.read()? else { return Ok(0) };
+        Ok(block.first + block.rows_below(row) as u64)
+    }
+
+    /// The row at a position; none beyond the end.
+    pub fn row_at(self: &Arc<Self>, table: Table, position: u64) -> Result<Option<[u32; 4]>> {
+        Ok(self.blocks(table, &[]).within(position..position + 1).read()?.map(|block| block.row(0)))
+    }
+
     /// The pages that may have rows with a prefix.
     fn pages(&self, table: Table, prefix: &[u32]) -> Range<usize> {
         let bound = |rest| join(std::array::from_fn(|i| prefix.get(i).copied().unwrap_or(rest)));
@@ -92,6 +110,18 @@ impl Blocks {
     /// Skips the pages that certainly have no such versions.
     pub fn only(self, wanted: Lifetimes) -> Blocks {
         Blocks { wanted, ..self }
+    }
+
+    /// Reads only the rows at some positions.
+    pub fn within(mut self, rows: Range<u64>) -> Blocks {
+        self.rows = rows;
+        self.confine_pages();
+        self
+    }
+
+    fn confine_pages(&mut self) {
+        self.skip_to_position(self.rows.start);
+        self.pages.end = (self.pages.end as u64).min(self.rows.end.div_ceil(PAGE_ROWS as u64)) as usize;
     }
 
     /// The segment that it reads.
@@ -122,7 +152,10 @@ impl Blocks {
                 continue;
             }
             let rows = (index.rows as usize - number * PAGE_ROWS).min(PAGE_ROWS);
-            let page = PageOfTable { table: self.table, number, rows };
+            let first = (number * PAGE_ROWS) as u64;
+            let [start, end] =
+                [self.rows.start, self.rows.end].map(|row| row.saturating_sub(first).min(rows as u64) as usize);
+            let page = PageOfTable { table: self.table, number, rows, wanted: start..end };
             let decode = |content: &[u8]| self.block.decode(content, page, &self.prefix);
             self.reader.read(&*self.segment.file, &index.section, number, decode)?;
             if let Some(inserted) = inserted {
@@ -139,20 +172,22 @@ impl Blocks {
     pub fn seek(&mut self, prefix: &[u32]) {
         prefix.clone_into(&mut self.prefix);
         (self.pages, self.is_ahead) = (self.segment.pages(self.table, prefix), false);
+        self.confine_pages();
     }
 
     /// As [`Blocks::seek`], through the cache of rows: for keys that are likely to be asked for again.
     pub fn seek_cached(&mut self, prefix: &[u32]) -> Result<()> {
-        if self.table.is_past() || self.wanted != Lifetimes::ALL {
+        if self.table.is_past() || self.wanted != Lifetimes::ALL || self.rows != ALL_ROWS {
             self.seek(prefix);
             return Ok(());
         }
         let ids = std::array::from_fn(|i| prefix.get(i).copied().unwrap_or(0));
-        let key = (self.table.number() as u8, prefix.len() as u8, ids);
-        if let Some((first, rows)) = self.segment.account.rows(key) {
+        let key = Key::Rows((self.table.number() as u8, prefix.len() as u8, ids));
+        if let Some(cached) = self.segment.account.get::<KeyRows>(&key) {
+            let (first, rows) = &*cached;
             self.block.columns(self.table).for_each(Vec::clear);
             rows.iter().for_each(|(ids, inserted)| self.block.push(*ids, *inserted));
-            (self.block.first, self.pages, self.is_ahead) = (first, 0..0, !rows.is_empty());
+            (self.block.first, self.pages, self.is_ahead) = (*first, 0..0, !rows.is_empty());
             return Ok(());
         }
         self.seek(prefix);
@@ -160,8 +195,9 @@ impl Blocks {
             let count = self.read()?.map_or(0, Block::len);
             self.is_ahead = count > 0;
             if count <= KEY_ROWS_MAX {
-                let rows = (0..count).map(|i| (self.block.row(i), self.block.inserted[i])).collect();
-                self.segment.account.keep_rows(key, (self.block.first, rows));
+                let rows: Box<[_]> = (0..count).map(|i| (self.block.row(i), self.block.inserted[i])).collect();
+                let bytes = size_of_val(&*rows);
+                self.segment.account.keep::<KeyRows>(key, Arc::new((self.block.first, rows)), bytes);
             }
         }
         Ok(())

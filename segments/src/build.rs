@@ -6,8 +6,10 @@ use crate::error::Result;
 use crate::lifetimes::NEVER;
 use crate::page::PageWriter;
 use crate::segment::Index;
-use crate::table::{Table, TableWriter, join};
+use crate::table::{Table, join};
+use crate::table_writer::{NewRow, TableWriter};
 use crate::texts::Compression;
+use crate::threads::Threads;
 use crate::{Order, dictionary, texts};
 use beam_model::{Fact, TermId};
 use foldhash::HashMap;
@@ -24,12 +26,16 @@ pub struct Builder {
     previous: [Option<(TermId, u32)>; 4],
     live: LiveRows,
     /// The other rows of each order, each with the indexes of its insertion and its deletion.
-    past: [Vec<([u32; 4], u64, u64)>; 4],
+    past: [Vec<NewRow>; 4],
     pins: Vec<u32>,
     /// For each number, where its term is in `texts`.
     terms: Vec<Option<Range<usize>>>,
     texts: Vec<u8>,
 }
+
+/// The place of a term that a [`Builder`] lacks. It is valid only for that builder.
+#[derive(Clone, Copy, Debug)]
+pub struct Gap(u32);
 
 impl Builder {
     /// Makes room for so many further distinct terms.
@@ -57,6 +63,17 @@ impl Builder {
     /// Adds an encoded term.
     pub fn add_term(&mut self, id: &TermId, term: &[u8]) {
         let number = self.number(*id);
+        self.set_term(number, term);
+    }
+
+    /// Adds an encoded term that was lacking, unless it was added since. That needs no search for its id.
+    pub fn fill(&mut self, gap: Gap, term: &[u8]) {
+        if !self.is_filled(gap) {
+            self.set_term(gap.0, term);
+        }
+    }
+
+    fn set_term(&mut self, number: u32, term: &[u8]) {
         self.terms[number as usize] = Some(self.texts.len()..self.texts.len() + term.len());
         self.texts.extend_from_slice(term);
     }
@@ -67,9 +84,38 @@ impl Builder {
         self.pins.push(number);
     }
 
-    /// Whether a fact or a pin has an id whose term was not added.
-    pub fn lacks_term(&self, id: &TermId) -> bool {
-        self.numbers.get(id).is_some_and(|number| self.terms[*number as usize].is_none())
+    /// Adds all that another one has.
+    pub fn absorb(&mut self, other: Builder) {
+        if self.is_empty() {
+            *self = other;
+            return;
+        }
+        self.reserve_ids(other.numbers.len());
+        let mut numbers = vec![0; other.numbers.len()];
+        for (id, theirs) in other.numbers {
+            let ours = self.number(id);
+            numbers[theirs as usize] = ours;
+            if let Some(bytes) = other.terms[theirs as usize].clone() {
+                self.fill(Gap(ours), &other.texts[bytes]);
+            }
+        }
+
+        let renumber = |ids: [u32; 4]| ids.map(|theirs| numbers[theirs as usize]);
+        self.live.absorb(other.live, renumber);
+        for (ours, theirs) in self.past.iter_mut().zip(other.past) {
+            ours.extend(theirs.into_iter().map(|(ids, inserted, deleted)| (renumber(ids), inserted, deleted)));
+        }
+        self.pins.extend(other.pins.iter().map(|theirs| numbers[*theirs as usize]));
+    }
+
+    /// Where the term of an id belongs, if a fact or a pin has the id and its term was not added.
+    pub fn gap_of(&self, id: &TermId) -> Option<Gap> {
+        self.numbers.get(id).copied().map(Gap).filter(|gap| !self.is_filled(*gap))
+    }
+
+    /// Whether a term that was lacking was added since.
+    pub fn is_filled(&self, Gap(number): Gap) -> bool {
+        self.terms[number as usize].is_some()
     }
 
     /// Whether nothing was added.
@@ -100,12 +146,17 @@ impl Builder {
     }
 
     /// Writes the segment, in many small writes.
-    pub fn write(self, out: &mut dyn Write) -> Result<()> {
+    pub fn write(self, threads: &Threads, out: &mut dyn Write) -> Result<()> {
         let mut pages = PageWriter::new(out);
-        self.write_pages(&mut pages, Compression::WithSymbols)?.write(pages)
+        self.write_pages(&mut pages, threads, Compression::WithSymbols)?.write(pages)
     }
 
-    pub(crate) fn write_pages(self, pages: &mut PageWriter<'_>, compression: Compression) -> Result<Index> {
+    pub(crate) fn write_pages(
+        self,
+        pages: &mut PageWriter<'_>,
+        threads: &Threads,
+        compression: Compression,
+    ) -> Result<Index> {
         let ids = sorted_ids(self.numbers);
         let mut locals = vec![0; ids.len()];
         (0..).zip(&ids).for_each(|(local, (_, number))| locals[*number as usize] = local);
@@ -116,17 +167,13 @@ impl Builder {
         let entries = ids.iter().map(|(id, number)| Ok((*id, term(number).is_some())));
         dictionary::write(pages, &mut index, ids.len() as u32, entries)?;
         let terms = (0..).zip(&ids).filter_map(|(local, (_, number))| Some(Ok((local, term(number)?))));
-        index.texts = texts::write(pages, compression, terms)?;
+        index.texts = texts::write(pages, threads, compression, terms)?;
 
-        let mut write_table = |table: Table, rows: &mut dyn Iterator<Item = ([u32; 4], u64, u64)>| -> Result<()> {
-            let mut writer = TableWriter::new(table);
-            for (ids, inserted, deleted) in rows {
-                writer.add(pages, ids, inserted, deleted)?;
-            }
-            index.tables[table.number()] = writer.finish(pages)?;
+        let mut write_table = |table: Table, rows: &mut dyn Iterator<Item = NewRow>| -> Result<()> {
+            index.tables[table.number()] = TableWriter::new(table, threads).write(pages, rows)?;
             Ok(())
         };
-        self.live.for_each_order(&locals, |order, rows| write_table(Table::Live(order), rows))?;
+        self.live.for_each_order(&locals, threads, |order, rows| write_table(Table::Live(order), rows))?;
         for (order, mut rows) in Order::ALL.into_iter().zip(self.past) {
             rows.iter_mut().for_each(|(ids, ..)| *ids = localize(*ids));
             rows.sort_unstable_by_key(|(ids, inserted, _)| (join(*ids), *inserted));

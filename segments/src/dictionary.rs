@@ -8,19 +8,19 @@
 
 use crate::error::Result;
 use crate::filter::FilterWriter;
-use crate::memory::PageKind;
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::{Index, Segment};
 use beam_model::TermId;
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 pub(crate) const PAGE_IDS: usize = 128;
 /// Binary searches that take their steps in turn, so that the processor waits for their memory at once.
 const SEARCHES: usize = 32;
-/// More ids are read past the cache if their pages cannot become resident. They would rarely meet cached ones.
-const CACHED_IDS_MAX: usize = 64;
 const ID_BYTES: usize = size_of::<TermId>();
+const PAGE_BYTES: usize = PAGE_IDS * ID_BYTES;
 
 /// An id, and whether the segment stores its term.
 pub(crate) type Entry = (TermId, bool);
@@ -43,22 +43,22 @@ impl DictionaryIndex {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct DictionaryPage {
-    ids: Box<[TermId]>,
+    ids: Arc<[TermId]>,
     stored: [u8; PAGE_IDS / 8],
 }
 
 impl DictionaryPage {
     #[inline]
     fn entry(&self, i: usize) -> Entry {
-        (self.ids[i], self.is_stored(i))
+        (self.ids[i], has_bit(&self.stored, i))
     }
+}
 
-    #[inline]
-    fn is_stored(&self, i: usize) -> bool {
-        self.stored[i / 8] >> (i % 8) & 1 == 1
-    }
+#[inline]
+fn has_bit(bits: &[u8; PAGE_IDS / 8], i: usize) -> bool {
+    bits[i / 8] >> (i % 8) & 1 == 1
 }
 
 /// Writes `count` ascending entries, and their filter.
@@ -95,7 +95,8 @@ impl Segment {
     #[inline]
     pub fn term_id(&self, local: u32) -> Result<TermId> {
         self.check_local(local)?;
-        self.with_page(local as usize / PAGE_IDS, |page| page.ids[local as usize % PAGE_IDS])
+        let position = local as usize % PAGE_IDS;
+        self.with_page(local as usize / PAGE_IDS, |page| page.ids[position], |page| page.id(position))
     }
 
     /// The local id of a term id; none if the segment does not have it.
@@ -140,36 +141,33 @@ impl Segment {
     #[inline]
     pub fn is_stored(&self, local: u32) -> Result<bool> {
         self.check_local(local)?;
-        self.with_page(local as usize / PAGE_IDS, |page| page.is_stored(local as usize % PAGE_IDS))
+        let stored = self.with_page(local as usize / PAGE_IDS, |page| page.stored, |page| page.stored)?;
+        Ok(has_bit(&stored, local as usize % PAGE_IDS))
     }
 
     /// As [`Segment::term_id`] for many. Local ids beyond the dictionary give the id of the default graph.
     pub fn term_ids(&self, locals: &[u32]) -> Result<Vec<TermId>> {
-        let resident =
-            |local: &u32| self.dictionary.get(*local as usize / PAGE_IDS)?.get()?.ids.get(*local as usize % PAGE_IDS);
-        let places: Vec<Option<&TermId>> = locals.iter().map(resident).collect();
+        let cached = self.dictionary.snapshot();
+        let place_of = |local: &u32| cached.get(*local as usize / PAGE_IDS)?.ids.get(*local as usize % PAGE_IDS);
+        let places: Vec<Option<&TermId>> = locals.iter().map(place_of).collect();
         let mut ids: Vec<TermId> = places.iter().map(|place| *place.unwrap_or(&TermId::DEFAULT_GRAPH)).collect();
-        // Each page that is not resident is fetched once.
         let mut missing: Vec<_> =
             (0..locals.len()).filter(|i| places[*i].is_none() && locals[*i] < self.ids()).collect();
+        drop(cached);
+
+        // Each page that is not cached is read once.
         missing.sort_unstable_by_key(|i| locals[*i]);
         let page_of = |i: &usize| locals[*i] as usize / PAGE_IDS;
         let mut reader = PageReader::default();
         for of_page in missing.chunk_by(|a, b| page_of(a) == page_of(b)) {
-            let number = page_of(&of_page[0]);
-            let mut fill = |id: &dyn Fn(usize) -> TermId| {
-                of_page.iter().for_each(|i| ids[*i] = id(locals[*i] as usize % PAGE_IDS))
-            };
-            if missing.len() <= CACHED_IDS_MAX || self.account.has_room_for(PageKind::Dictionary, PAGE_IDS * ID_BYTES) {
-                self.with_page(number, |page| fill(&|position| page.ids[position]))?;
-            } else {
-                self.read_encoded_page(&mut reader, number, |page| fill(&|position| page.id(position)))?;
-            }
+            self.fetch_page(&mut reader, page_of(&of_page[0]), |page| {
+                of_page.iter().for_each(|i| ids[*i] = page.id(locals[*i] as usize % PAGE_IDS))
+            })?;
         }
         Ok(ids)
     }
 
-    /// Writes the term id of each local id to the next place. The ids of resident pages are first read in a loop that does nothing
+    /// Writes the term id of each local id to the next place. The ids of cached pages are first read in a loop that does nothing
     /// else, so that the processor waits for many of them at once.
     #[inline]
     pub(crate) fn translate<'a>(
@@ -177,14 +175,16 @@ impl Segment {
         locals: impl Iterator<Item = u32> + Clone,
         places: impl Iterator<Item = &'a mut TermId>,
     ) -> Result<()> {
-        let resident =
-            |local: u32| self.dictionary.get(local as usize / PAGE_IDS)?.get()?.ids.get(local as usize % PAGE_IDS);
-        std::hint::black_box(locals.clone().filter_map(resident).fold(0, |all, id| all | id.0[0] | id.0[ID_BYTES - 1]));
+        let cached = self.dictionary.snapshot();
+        let cached_id = |local: u32| cached.get(local as usize / PAGE_IDS)?.ids.get(local as usize % PAGE_IDS);
+        std::hint::black_box(
+            locals.clone().filter_map(cached_id).fold(0, |all, id| all | id.0[0] | id.0[ID_BYTES - 1]),
+        );
         let mut last = None;
         for (local, place) in locals.zip(places) {
             *place = match last {
                 Some((same, id)) if same == local => id,
-                _ => last.insert((local, self.term_id(local)?)).1,
+                _ => last.insert((local, cached_id(local).map_or_else(|| self.term_id(local), |id| Ok(*id))?)).1,
             };
         }
         Ok(())
@@ -193,15 +193,14 @@ impl Segment {
     /// As [`Segment::local_id`] for many.
     pub fn search_all(&self, ids: &[TermId]) -> Result<Vec<Option<u32>>> {
         let mut found = Vec::with_capacity(ids.len());
-        // For ids that would be in a page that is not resident: its number, and their position.
+        // For ids that would be in a page that is not cached: its number, and their position.
         let mut postponed = Vec::new();
         let (groups, rest) = ids.as_chunks::<SEARCHES>();
         for ids in groups {
             let first = &self.index.dictionary.first;
             let numbers = search_together(&[&first[..]; SEARCHES], first.len(), ids);
-            let pages = numbers.map(|number| {
-                self.dictionary.get(number).and_then(|page| page.get()).map_or(&[][..], |page| &page.ids)
-            });
+            let cached = self.dictionary.snapshot();
+            let pages = numbers.map(|number| cached.get(number).map_or(&[][..], |page| &page.ids));
             for (i, position) in search_together(&pages, PAGE_IDS, ids).into_iter().enumerate() {
                 found.push(match pages[i].get(position) {
                     Some(near) if prefix(near) != prefix(&ids[i]) => None,
@@ -220,23 +219,14 @@ impl Segment {
     }
 
     /// Searches the ids at some positions, each in the page with a given number. It reads each page once, in the order of the file.
-    ///
-    /// A page that cannot become resident is searched as the file has it, past the cache: many ids rarely meet cached pages, and
-    /// decoding and caching a page that is used once is wasted work.
     fn search_by_page(&self, mut wanted: Vec<(usize, usize)>, ids: &[TermId], found: &mut [Option<u32>]) -> Result<()> {
         wanted.sort_unstable();
         let mut reader = PageReader::default();
         for of_page in wanted.chunk_by(|a, b| a.0 == b.0) {
             let (number, positions) = (of_page[0].0, of_page.iter().map(|(_, i)| *i));
-            if self.account.has_room_for(PageKind::Dictionary, PAGE_IDS * ID_BYTES) {
+            self.fetch_page(&mut reader, number, |page| {
                 for i in positions {
-                    found[i] = self.search_page(number, &ids[i])?.ok();
-                }
-                continue;
-            }
-            self.read_encoded_page(&mut reader, number, |page| {
-                for i in positions {
-                    found[i] = page.position_of(&ids[i]).map(|position| (number * PAGE_IDS + position) as u32);
+                    found[i] = page.search(&ids[i]).ok().map(|position| (number * PAGE_IDS + position) as u32);
                 }
             })?;
         }
@@ -253,22 +243,42 @@ impl Segment {
         let Some(number) = self.index.dictionary.first.partition_point(|first| first <= id).checked_sub(1) else {
             return Ok(Err(0));
         };
-        self.search_page(number, id)
-    }
-
-    fn search_page(&self, number: usize, id: &TermId) -> Result<std::result::Result<u32, u32>> {
         let local = |i| (number * PAGE_IDS + i) as u32;
-        self.with_page(number, |page| page.ids.binary_search(id).map(local).map_err(local))
+        let found = self.with_page(number, |page| page.ids.binary_search(id), |page| page.search(id))?;
+        Ok(found.map(local).map_err(local))
     }
 
+    /// Reads a page in the cache, or else as the file has it.
     #[inline]
-    fn with_page<T>(&self, number: usize, read: impl FnOnce(&DictionaryPage) -> T) -> Result<T> {
-        if let Some(page) = self.dictionary[number].get() {
-            return Ok(read(page));
+    fn with_page<T>(
+        &self,
+        number: usize,
+        in_cache: impl FnOnce(&DictionaryPage) -> T,
+        in_file: impl FnOnce(&EncodedPage<'_>) -> T,
+    ) -> Result<T> {
+        if let Some(page) = self.dictionary.snapshot().get(number) {
+            return Ok(in_cache(page));
         }
-        let bytes = (self.ids() as usize - number * PAGE_IDS).min(PAGE_IDS) * ID_BYTES;
-        let from_file = || self.read_dictionary_page(&mut PageReader::default(), number);
-        self.account.with_page(&self.dictionary[number], (PageKind::Dictionary, number), bytes, from_file, read)
+        self.fetch_page(&mut PageReader::default(), number, in_file)
+    }
+
+    /// Reads a page that is not cached, and offers it to the cache.
+    #[inline(never)]
+    fn fetch_page<T>(
+        &self,
+        reader: &mut PageReader,
+        number: usize,
+        read: impl FnOnce(&EncodedPage<'_>) -> T,
+    ) -> Result<T> {
+        if !self.account.has_room() {
+            self.dictionary_misses.fetch_add(1, Relaxed);
+        }
+        self.read_encoded_page(reader, number, |page| {
+            if self.account.admits(PAGE_BYTES) {
+                self.dictionary.keep(&self.account, number, page.decode(), page.count * ID_BYTES);
+            }
+            read(page)
+        })
     }
 
     /// The term ids of ascending local ids of the dictionary. It reads the file in order, past the cache.
@@ -280,13 +290,6 @@ impl Segment {
             self.read_encoded_page(&mut reader, number, |page| ids.extend(positions.map(|i| page.id(i))))?;
         }
         Ok(ids)
-    }
-
-    fn read_dictionary_page(&self, reader: &mut PageReader, number: usize) -> Result<DictionaryPage> {
-        self.read_encoded_page(reader, number, |page| DictionaryPage {
-            ids: (0..page.count).map(|i| page.id(i)).collect(),
-            stored: page.stored,
-        })
     }
 
     fn read_encoded_page<T>(
@@ -324,17 +327,22 @@ impl EncodedPage<'_> {
         (rest.len() == 1 + count * own).then_some(EncodedPage { content, first, count, stored: *stored, own, own_bits })
     }
 
-    fn position_of(&self, id: &TermId) -> Option<usize> {
+    fn decode(&self) -> DictionaryPage {
+        DictionaryPage { ids: (0..self.count).map(|i| self.id(i)).collect(), stored: self.stored }
+    }
+
+    /// The position of an id, or else that of the next higher one.
+    fn search(&self, id: &TermId) -> std::result::Result<usize, usize> {
         let mut candidates = 0..self.count;
         while !candidates.is_empty() {
             let middle = candidates.start.midpoint(candidates.end);
             match self.id(middle).cmp(id) {
                 Ordering::Less => candidates.start = middle + 1,
-                Ordering::Equal => return Some(middle),
+                Ordering::Equal => return Ok(middle),
                 Ordering::Greater => candidates.end = middle,
             }
         }
-        None
+        Err(candidates.start)
     }
 
     #[inline]
@@ -370,7 +378,7 @@ fn search_together(lists: &[&[TermId]; SEARCHES], longest: usize, ids: &[TermId;
     positions
 }
 
-/// Reads the entries of one segment in ascending order, without making pages resident.
+/// Reads the entries of one segment in ascending order, past the cache.
 #[derive(Default)]
 pub(crate) struct DictionaryReader {
     reader: PageReader,
@@ -384,7 +392,7 @@ impl DictionaryReader {
     pub fn entry(&mut self, segment: &Segment, local: u32) -> Result<Entry> {
         let number = local as usize / PAGE_IDS;
         if self.number != Some(number) {
-            self.page = segment.read_dictionary_page(&mut self.reader, number)?;
+            self.page = segment.read_encoded_page(&mut self.reader, number, |page| page.decode())?;
             self.number = Some(number);
         }
         Ok(self.page.entry(local as usize % PAGE_IDS))

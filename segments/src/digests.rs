@@ -1,42 +1,43 @@
 //! A *digest* is a term id that a reader derives from the text of a term, such as its language, or the canonical form of its number.
-//! Digests are computed for a page of the dictionary at a time, and stay in memory as that page does.
+//! Digests are computed for a page of the dictionary at a time, and are cached as that page is.
 
 use crate::dictionary::PAGE_IDS;
 use crate::error::Result;
-use crate::memory::PageKind;
 use crate::segment::Segment;
 use crate::texts::TextReader;
 use beam_model::TermId;
+use std::sync::Arc;
 
 /// After so many bytes of texts, the further terms of a page get no digest. That bounds the work for a page.
 const TEXT_BYTES_MAX: usize = 256 << 10;
 const PAGE_BYTES: usize = PAGE_IDS * size_of::<TermId>();
 
 impl Segment {
-    /// The digest of a local id. None if it has none, or if its page is not in memory and either `pages_left` or the memory is used up.
-    /// All callers must derive digests from encoded terms in the same way.
-    #[inline]
-    pub fn digest(
+    /// Appends the digests of some local ids. One is none if the term has none, or if its page is not in memory and either `pages_left`
+    /// is used up or the page would not be kept. All callers must derive digests from encoded terms in the same way.
+    pub fn digests(
         &self,
-        local: u32,
+        locals: impl Iterator<Item = u32>,
         derive: fn(&[u8]) -> Option<TermId>,
         pages_left: &mut usize,
-    ) -> Result<Option<TermId>> {
-        let number = local as usize / PAGE_IDS;
-        let Some(slot) = self.digests.get(number) else { return Ok(None) };
-        let pick = |page: &[TermId]| Some(page[local as usize % PAGE_IDS]).filter(|id| *id != TermId::DEFAULT_GRAPH);
-        if let Some(page) = slot.get() {
-            return Ok(pick(page));
+        out: &mut Vec<Option<TermId>>,
+    ) -> Result<()> {
+        let mut cached = self.digests.snapshot();
+        for local in locals {
+            let number = local as usize / PAGE_IDS;
+            let is_missing = cached.get(number).is_none() && number < self.digests.len();
+            if is_missing && *pages_left > 0 && self.account.admits(PAGE_BYTES) {
+                *pages_left -= 1;
+                self.digests.keep(&self.account, number, self.derive_digests(number, derive)?, PAGE_BYTES);
+                cached = self.digests.snapshot();
+            }
+            let digest = cached.get(number).map(|page| page[local as usize % PAGE_IDS]);
+            out.push(digest.filter(|id| *id != TermId::DEFAULT_GRAPH));
         }
-        if *pages_left == 0 || !self.account.has_room_for(PageKind::Digests, PAGE_BYTES) {
-            return Ok(None);
-        }
-        *pages_left -= 1;
-        let derived = || self.derive_digests(number, derive);
-        self.account.with_page(slot, (PageKind::Digests, number), PAGE_BYTES, derived, |page| pick(page))
+        Ok(())
     }
 
-    fn derive_digests(&self, page: usize, derive: fn(&[u8]) -> Option<TermId>) -> Result<Box<[TermId]>> {
+    fn derive_digests(&self, page: usize, derive: fn(&[u8]) -> Option<TermId>) -> Result<Arc<[TermId]>> {
         let mut digests = vec![TermId::DEFAULT_GRAPH; PAGE_IDS];
         let mut reader = TextReader::default();
         let mut bytes = 0;

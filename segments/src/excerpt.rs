@@ -6,19 +6,19 @@
 //! once the limit on memory shortens the stretches.
 //!
 //! It is not known how far a reader will read. So it reads single pages until these have cost about as much as the pass would (the rule
-//! of ski rental), unless it comes from a stretch with an excerpt. Excerpts and that count are in the segment's caches, so a scan that
+//! of ski rental), unless it comes from a stretch with an excerpt. Excerpts and that count are in the cache, so a scan that
 //! is divided into many calls gets them, too.
 
 use crate::blocks::Blocks;
 use crate::column::VALUES_MAX as PAGE_ROWS;
 use crate::error::Result;
 use crate::lists::Ranks;
-use crate::memory::PageKind;
+use crate::memory::{Key, lock};
 use crate::segment::Segment;
 use crate::table::Table;
 use beam_model::TermId;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex};
 
 /// So many rows share the cost of each page of the pass. With more, an excerpt takes more memory.
 const ROWS_PER_DICTIONARY_PAGE: usize = 4;
@@ -39,7 +39,7 @@ pub(crate) struct Stretch {
 }
 
 /// The term ids of the rows in a stretch.
-pub(crate) struct Excerpt {
+struct Excerpt {
     locals: Ranks,
     /// By the rank of their local ids.
     ids: Vec<TermId>,
@@ -55,10 +55,10 @@ impl Blocks {
         terms_in: impl Fn(&mut T) -> &mut [TermId; 4],
     ) -> Result<()> {
         let (segment, block) = (self.segment(), self.current());
-        let misses_before = segment.account.dictionary_misses();
+        let misses_before = segment.dictionary_misses.load(Relaxed);
         let may_need_excerpt = misses_before > 0 && block.len() >= SCANNED_ROWS_MIN;
         let stretch = may_need_excerpt.then(|| segment.stretch_at(self.table(), block.first)).flatten();
-        let excerpt = stretch.and_then(|stretch| segment.account.excerpt(stretch));
+        let excerpt = stretch.and_then(|stretch| segment.excerpt(stretch));
         for (column, ids) in block.ids.iter().enumerate() {
             let locals = rows.iter().map(|i| ids[*i] as u32);
             let places = out.iter_mut().map(|item| &mut terms_in(item)[column]);
@@ -67,14 +67,13 @@ impl Blocks {
                 None => segment.translate(locals, places)?,
             }
         }
-        let misses = segment.account.dictionary_misses() - misses_before;
-        if let Some(stretch) = stretch.filter(|_| excerpt.is_none() && misses > 0)
-            && (segment.is_entered_by_scan(stretch, block.first) || segment.has_missed_enough(stretch, misses)?)
-        {
-            stretch.previous().into_iter().for_each(|passed| segment.account.remove_excerpt(passed));
-            segment.account.keep_excerpt(stretch, || segment.read_excerpt(self.table(), stretch))?;
+        let misses = segment.dictionary_misses.load(Relaxed) - misses_before;
+        match stretch {
+            Some(stretch) if excerpt.is_none() && misses > 0 => {
+                segment.count_misses(self.table(), stretch, block.first, misses)
+            }
+            _ => Ok(()),
         }
-        Ok(())
     }
 }
 
@@ -100,19 +99,34 @@ impl Segment {
     /// Whether a position is in the first page of its stretch, and the stretch before has an excerpt.
     fn is_entered_by_scan(&self, stretch: Stretch, position: u64) -> bool {
         self.stretch_rows().is_some_and(|rows| position as usize % rows < PAGE_ROWS)
-            && stretch.previous().is_some_and(|previous| self.account.excerpt(previous).is_some())
+            && stretch.previous().is_some_and(|previous| self.excerpt(previous).is_some())
     }
 
-    /// Counts pages of the dictionary that were read for a stretch. Returns true, and begins again, once they have cost a pass.
-    fn has_missed_enough(&self, stretch: Stretch, misses: u64) -> Result<bool> {
-        // The misses themselves evict the count of a stretch that is read only now and then.
-        let key = stretch.number * Table::COUNT + stretch.table;
-        let count = self.account.cached_page(PageKind::Misses, key, |_| 0, || Ok(AtomicU64::new(0)))?;
-        let is_enough = count.fetch_add(misses, Relaxed) + misses >= (self.dictionary.len() / PAGES_PER_READ) as u64;
-        if is_enough {
-            count.store(0, Relaxed);
+    fn excerpt(&self, stretch: Stretch) -> Option<Arc<Excerpt>> {
+        self.account.get(&Key::Excerpt(stretch))
+    }
+
+    /// Counts pages of the dictionary that were read for rows at a position, and makes the excerpt once these have cost a pass. Of
+    /// several callers at once, one makes it, and the others wait.
+    fn count_misses(self: &Arc<Self>, table: Table, stretch: Stretch, position: u64, misses: u64) -> Result<()> {
+        // The count of a stretch that is read only now and then is evicted.
+        let count = self.account.get_or_keep(Key::Misses(stretch), 0, || Ok(Mutex::new(0u64)))?;
+        let mut count = lock(&count);
+        *count += misses;
+        let is_enough = *count >= (self.dictionary.len() / PAGES_PER_READ) as u64;
+        if self.excerpt(stretch).is_some() || !(is_enough || self.is_entered_by_scan(stretch, position)) {
+            return Ok(());
         }
-        Ok(is_enough)
+        *count = 0;
+
+        // Other threads of the same scan may still be in the stretch before.
+        if let Some(passed) = stretch.previous().and_then(Stretch::previous) {
+            self.account.remove(&Key::Excerpt(passed));
+        }
+        let excerpt = self.read_excerpt(table, stretch)?;
+        let bytes = excerpt.bytes();
+        self.account.keep(Key::Excerpt(stretch), Arc::new(excerpt), bytes);
+        Ok(())
     }
 
     fn read_excerpt(self: &Arc<Self>, table: Table, stretch: Stretch) -> Result<Excerpt> {
@@ -133,7 +147,7 @@ impl Segment {
 
 impl Excerpt {
     /// Its memory.
-    pub fn bytes(&self) -> usize {
+    fn bytes(&self) -> usize {
         size_of::<Excerpt>() + self.locals.bytes() + size_of_val(&*self.ids)
     }
 

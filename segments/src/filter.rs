@@ -3,7 +3,6 @@
 //! Each id sets five bits in one word of 64, so a test reads one word. With 12.8 bits an id, about 1 % of absent ids pass.
 
 use crate::error::Result;
-use crate::memory::PageKind;
 use crate::page::{PageReader, PageWriter, Section};
 use crate::segment::Segment;
 use beam_model::TermId;
@@ -13,8 +12,10 @@ use xxhash_rust::xxh3::xxh3_64;
 const IDS_PER_WORD: u32 = 5;
 const PAGE_WORDS: usize = 256;
 const PAGE_BYTES: usize = 8 * PAGE_WORDS;
+/// A filter that takes at most this fraction of the limit stays in memory while it is in use.
+const SMALL_ONE_IN: u64 = 8;
 
-pub(crate) type FilterPage = Box<[u64]>;
+pub(crate) type FilterPage = Arc<[u64]>;
 
 pub(crate) struct FilterWriter(Vec<u64>);
 
@@ -70,8 +71,13 @@ impl Segment {
         let (count, mut found) = (words(self.ids()), [0; 64]);
         for (hashes, marks) in hashes.chunks(found.len()).zip(marks.chunks_mut(found.len())) {
             // In a loop of their own, the processor waits for many words at once.
+            let cached = self.filter.snapshot();
             for (word, hash) in found.iter_mut().zip(hashes) {
-                *word = self.word(position(*hash, count))?;
+                let (number, word_of_page) = place(*hash, count);
+                *word = match cached.get(number) {
+                    Some(page) => page[word_of_page],
+                    None => self.filter_page(number)?[word_of_page],
+                };
             }
             for ((word, hash), mark) in found.iter().zip(hashes).zip(marks) {
                 mark.0 |= bit * u64::from(!word & bits(*hash) == 0);
@@ -85,30 +91,31 @@ impl Segment {
     #[inline]
     pub(crate) fn may_have(&self, id: &TermId) -> Result<bool> {
         let hash = xxh3_64(&id.0);
-        let position = position(hash, words(self.ids()));
-        let is_resident = self.filter[position / PAGE_WORDS].get().is_some();
-        if !is_resident && !self.account.would_keep_filter_page(PAGE_BYTES, self.filter.len()) {
-            return Ok(true);
-        }
-        Ok(!self.word(position)? & bits(hash) == 0)
-    }
-
-    #[inline(always)]
-    fn word(&self, position: usize) -> Result<u64> {
-        let (number, word) = (position / PAGE_WORDS, position % PAGE_WORDS);
-        self.filter[number].get().map_or_else(|| self.read_word(number, word), |page| Ok(page[word]))
-    }
-
-    #[cold]
-    fn read_word(&self, number: usize, word: usize) -> Result<u64> {
-        let length = (words(self.ids()) - number * PAGE_WORDS).min(PAGE_WORDS);
-        let from_file = || {
-            PageReader::default().read(&*self.file, &self.index.filter, number, |content| {
-                Some(content.as_chunks().0.get(..length)?.iter().copied().map(u64::from_le_bytes).collect())
-            })
+        let (number, word_of_page) = place(hash, words(self.ids()));
+        let word = match self.filter.snapshot().get(number) {
+            Some(page) => page[word_of_page],
+            None if self.would_keep_filter() => self.filter_page(number)?[word_of_page],
+            None => return Ok(true),
         };
-        let read = |page: &FilterPage| page[word];
-        self.account.with_page(&self.filter[number], (PageKind::Filter, number), 8 * length, from_file, read)
+        Ok(!word & bits(hash) == 0)
+    }
+
+    fn would_keep_filter(&self) -> bool {
+        self.account.has_room() || (PAGE_BYTES * self.filter.len()) as u64 <= self.account.limit() / SMALL_ONE_IN
+    }
+
+    /// A page is kept even if memory is full: applying reads these for every fact.
+    #[cold]
+    fn filter_page(&self, number: usize) -> Result<FilterPage> {
+        if let Some(page) = self.filter.snapshot().get(number) {
+            return Ok(page.clone());
+        }
+        let length = (words(self.ids()) - number * PAGE_WORDS).min(PAGE_WORDS);
+        let page: FilterPage = PageReader::default().read(&*self.file, &self.index.filter, number, |content| {
+            Some(content.as_chunks().0.get(..length)?.iter().copied().map(u64::from_le_bytes).collect())
+        })?;
+        self.filter.keep(&self.account, number, page.clone(), 8 * length);
+        Ok(page)
     }
 }
 
@@ -126,7 +133,14 @@ fn position(hash: u64, words: usize) -> usize {
     (((hash >> 32) * words as u64) >> 32) as usize
 }
 
-/// Its bits there.
+/// The page that has that word, and its position there.
+#[inline]
+fn place(hash: u64, words: usize) -> (usize, usize) {
+    let position = position(hash, words);
+    (position / PAGE_WORDS, position % PAGE_WORDS)
+}
+
+/// The bits of an id in its word.
 #[inline]
 fn bits(hash: u64) -> u64 {
     (0..5).fold(0, |bits, i| bits | 1 << (hash >> (6 * i) & 63))

@@ -15,6 +15,7 @@ use crate::pieces::integers_as_bytes;
 use crate::segment::{Index, Segment};
 use crate::table::{Table, TableIndex};
 use crate::texts::{Compression, TextIndex};
+use crate::threads::Threads;
 use beam_model::{Fact, LogIndex, TermId};
 use serde::{Deserialize, Serialize};
 use std::io::Write;
@@ -63,7 +64,7 @@ pub fn write<'a>(
     facts.for_each(|(fact, inserted)| builder.add_fact(fact, &[Order::Spog], inserted.0 + FIRST_LIVE, NEVER));
     terms.for_each(|(id, term)| builder.add_term(id, term));
     let Index { dictionary, filter, texts, tables: [spog, posg, opsg, ..] } =
-        builder.write_pages(&mut pages, Compression::ZstdOnly)?;
+        builder.write_pages(&mut pages, &Threads::default(), Compression::ZstdOnly)?;
     let table = |TableIndex { rows, section, first, .. }| FirstTable { rows, deleted_rows: 0, section, first };
     pages.finish(&FirstIndex { dictionary, filter, texts, tables: [spog, posg, opsg].map(table) }, MAGIC)
 }

@@ -5,14 +5,14 @@
 //! [`Table`] of live facts and one of past versions. `docs/internals/formats.md` describes the file.
 //!
 //! ```
-//! use beam_segments::{Builder, Memory, NEVER, Order, Segment, Table};
+//! use beam_segments::{Builder, Memory, NEVER, Order, Segment, Table, Threads};
 //! use beam_model::{Fact, Term, TermId};
 //!
 //! let [subject, predicate, object] = ["urn:s", "urn:p", "urn:o"].map(|iri| TermId::of(&Term::Iri(iri.into())));
 //! let fact = Fact { subject, predicate, object, graph: TermId::DEFAULT_GRAPH };
 //! let (mut builder, mut file) = (Builder::default(), Vec::new());
 //! builder.add_fact(&fact, &Order::ALL, 7, NEVER);
-//! builder.write(&mut file)?;
+//! builder.write(&Threads::default(), &mut file)?;
 //!
 //! let segment = Segment::open(file, &Memory::new(1 << 20))?;
 //! let local = segment.local_id(&predicate)?.expect("a fact has it");
@@ -23,9 +23,9 @@
 //! ```
 //!
 //! A live row that is deleted later gets a [`Tombstone`] in another file. [`merge`] replaces any segments by one. The same
-//! content always gives the same bytes, whether it was built at once or merged. [`cut`] writes a part of some segments.
+//! content always gives the same bytes, whether it was built at once or merged, and on any number of [`Threads`]. [`cut`] writes a part of some segments.
 //!
-//! Every page is checked whenever it is read from its file. This crate opens no files and starts no threads.
+//! Every page is checked whenever it is read from its file. This crate opens no files.
 
 #![deny(missing_docs)]
 
@@ -52,13 +52,15 @@ mod pieces;
 mod segment;
 mod symbols;
 mod table;
+mod table_writer;
 mod texts;
+mod threads;
 mod tombstones;
 mod tournament;
 
 pub use adjacency::Adjacency;
 pub use blocks::Blocks;
-pub use build::Builder;
+pub use build::{Builder, Gap};
 pub use error::SegmentError;
 pub use filter::Holders;
 pub use lifetimes::{Lifetimes, NEVER};
@@ -71,6 +73,7 @@ pub use pieces::{Packed, Pieces};
 pub use segment::Segment;
 pub use table::{Block, Table};
 pub use texts::{Terms, Text, TextReader};
+pub use threads::Threads;
 pub use tombstones::{Target, Tombstone, TombstoneGroup, Tombstones};
 
 /// The highest number in a column.

@@ -5,14 +5,15 @@ use crate::dictionary::{DictionaryIndex, DictionaryPage};
 use crate::error::Result;
 use crate::filter::{self, FilterPage};
 use crate::lifetimes::Lifetimes;
-use crate::memory::{Account, Memory};
+use crate::memory::{Account, Key, Memory, Slots};
 use crate::page::{PageWriter, ReadAt, Section, damaged, has_magic, read_index};
 use crate::symbols::Symbols;
 use crate::table::{Table, TableIndex};
 use crate::texts::{TextIndex, TextPage};
 use beam_model::TermId;
 use serde::{Deserialize, Serialize};
-use std::any::Any;
+use std::any::{Any, TypeId};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
 /// The last bytes of a segment without tables of symbols, and of one whose index is followed by those.
@@ -54,12 +55,12 @@ pub struct Segment {
     pub(crate) account: Account,
     /// See [`Segment::set_inserted`].
     inserted: OnceLock<u64>,
-    /// Resident pages.
-    pub(crate) dictionary: Box<[OnceLock<DictionaryPage>]>,
-    pub(crate) filter: Box<[OnceLock<FilterPage>]>,
-    pub(crate) digests: Box<[OnceLock<Box<[TermId]>>]>,
-    /// Empty if the decoded terms would not fit into memory.
-    pub(crate) texts: Box<[OnceLock<Arc<TextPage>>]>,
+    pub(crate) dictionary: Slots<DictionaryPage>,
+    pub(crate) filter: Slots<FilterPage>,
+    pub(crate) digests: Slots<Arc<[TermId]>>,
+    pub(crate) texts: Slots<Arc<TextPage>>,
+    /// How often a page of the dictionary was read while memory was nearly full.
+    pub(crate) dictionary_misses: AtomicU64,
 }
 
 impl Segment {
@@ -73,17 +74,22 @@ impl Segment {
         if !(index.dictionary.is_valid() && index.texts.is_valid() && index.tables.iter().all(TableIndex::is_valid)) {
             return Err(damaged(&*file, "its index is invalid"));
         }
-        let dictionary: Box<[_]> = (0..index.dictionary.section.pages()).map(|_| OnceLock::new()).collect();
-        let filter: Box<[_]> = (0..filter::pages(index.dictionary.ids)).map(|_| OnceLock::new()).collect();
-        let digests: Box<[_]> = dictionary.iter().map(|_| OnceLock::new()).collect();
-        let texts: Box<[_]> = (0..index.texts.pages_kept_in(memory)).map(|_| OnceLock::new()).collect();
+        let (dictionary_pages, text_pages) = (index.dictionary.section.pages(), index.texts.section.pages());
         let tables: usize = index.tables.iter().map(TableIndex::bytes).sum();
-        // An offset and a first key for each page.
-        let listed = 25 * dictionary.len() + 12 * index.texts.section.pages() + tables;
-        let slots = size_of_val(&*dictionary) + size_of_val(&*filter) + size_of_val(&*digests) + size_of_val(&*texts);
         let symbols: usize = index.texts.symbols.iter().map(Symbols::bytes).sum();
-        let account = Account::open(memory, (listed + slots + symbols) as u64);
-        Ok(Arc::new(Segment { file, index, account, inserted: OnceLock::new(), dictionary, filter, digests, texts }))
+        // An offset and a first key for each page.
+        let index_bytes = 25 * dictionary_pages + 12 * text_pages + tables + symbols;
+        Ok(Arc::new(Segment {
+            account: Account::open(memory, index_bytes as u64),
+            inserted: OnceLock::new(),
+            dictionary: Slots::new(dictionary_pages),
+            filter: Slots::new(filter::pages(index.dictionary.ids)),
+            digests: Slots::new(dictionary_pages),
+            texts: Slots::new(text_pages),
+            dictionary_misses: AtomicU64::new(0),
+            file,
+            index,
+        }))
     }
 
     /// The size of its file.
@@ -140,15 +146,15 @@ impl Segment {
 
     /// What [`Segment::keep_derived`] was given for this type and key, unless it was evicted.
     pub fn derived<T: Any + Send + Sync>(&self, key: u128) -> Option<Arc<T>> {
-        self.account.derived(key)
+        self.account.get(&Key::Derived(TypeId::of::<T>(), key.to_le_bytes()))
     }
 
     /// Caches something of so many bytes that a reader has computed from the segment.
     pub fn keep_derived<T: Any + Send + Sync>(&self, key: u128, list: Arc<T>, bytes: usize) {
-        self.account.keep_derived(key, list, bytes)
+        self.account.keep(Key::Derived(TypeId::of::<T>(), key.to_le_bytes()), list, bytes)
     }
 
-    /// Anything larger would not stay in that cache.
+    /// Anything larger would evict too much else.
     pub fn derived_bytes_max(&self) -> usize {
         (self.account.limit() / 8) as usize
     }

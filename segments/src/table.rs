@@ -3,10 +3,10 @@
 
 use crate::Order;
 use crate::column::{self, VALUES_MAX as PAGE_ROWS};
-use crate::error::Result;
-use crate::lifetimes::{Lifetimes, NEVER, span};
-use crate::page::{PageWriter, Section};
+use crate::lifetimes::Lifetimes;
+use crate::page::Section;
 use serde::{Deserialize, Serialize};
+use std::ops::Range;
 
 /// A sorted list of rows in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ impl Table {
     }
 
     /// Whether the index has the lifetimes of each page. With those of one live table, the facts of an entry are found.
-    fn has_lifetimes_of_pages(self) -> bool {
+    pub(crate) fn has_lifetimes_of_pages(self) -> bool {
         self.is_past() || self == Table::Live(Order::Spog)
     }
 }
@@ -123,12 +123,17 @@ impl Block {
 
     /// The position of a row with these local ids, if it has one.
     pub fn position_of(&self, row: [u32; 4]) -> Option<usize> {
+        Some(self.rows_below(row)).filter(|position| *position < self.len() && self.row(*position) == row)
+    }
+
+    /// The number of its rows that are lower than one.
+    pub(crate) fn rows_below(&self, row: [u32; 4]) -> usize {
         let mut same = 0..self.len();
         for (column, id) in self.ids.iter().zip(row.map(u64::from)) {
             let values = &column[same.clone()];
             same = same.start + values.partition_point(|v| *v < id)..same.start + values.partition_point(|v| *v <= id);
         }
-        same.next()
+        same.start
     }
 
     #[inline]
@@ -143,7 +148,7 @@ impl Block {
 
     /// Decodes the rows of a page that begin with `prefix`. Each column narrows down what is decoded of the next.
     pub(crate) fn decode(&mut self, mut content: &[u8], page: PageOfTable, prefix: &[u32]) -> Option<()> {
-        let mut wanted = 0..page.rows;
+        let mut wanted = page.wanted;
         for (number, values) in self.columns(page.table).enumerate() {
             if wanted.is_empty() {
                 values.clear();
@@ -165,56 +170,10 @@ impl Block {
 }
 
 /// What must be known of a page to decode it.
-#[derive(Clone, Copy)]
 pub(crate) struct PageOfTable {
     pub table: Table,
     pub number: usize,
     pub rows: usize,
-}
-
-/// Writes ascending rows.
-pub(crate) struct TableWriter {
-    table: Table,
-    index: TableIndex,
-    block: Block,
-    content: Vec<u8>,
-}
-
-impl TableWriter {
-    pub fn new(table: Table) -> TableWriter {
-        TableWriter { table, index: TableIndex::default(), block: Block::default(), content: Vec::new() }
-    }
-
-    /// Only a table of past versions stores `deleted`.
-    #[inline]
-    pub fn add(&mut self, pages: &mut PageWriter<'_>, ids: [u32; 4], inserted: u64, deleted: u64) -> Result<()> {
-        self.block.push(ids, inserted);
-        if self.table.is_past() {
-            self.block.deleted.push(deleted);
-        }
-        if self.block.len() == PAGE_ROWS { self.write_page(pages) } else { Ok(()) }
-    }
-
-    pub fn finish(mut self, pages: &mut PageWriter<'_>) -> Result<TableIndex> {
-        self.write_page(pages)?;
-        Ok(self.index)
-    }
-
-    fn write_page(&mut self, pages: &mut PageWriter<'_>) -> Result<()> {
-        let Some(inserted) = span(&self.block.inserted) else { return Ok(()) };
-        let lifetimes = Lifetimes { inserted, deleted: span(&self.block.deleted).unwrap_or([NEVER; 2]) };
-        self.index.lifetimes = self.index.lifetimes.union(&lifetimes);
-        if self.table.has_lifetimes_of_pages() {
-            self.index.lifetimes_of_pages.push(lifetimes);
-        }
-        self.index.rows += self.block.len() as u64;
-        self.index.rows_ending_in_0 += self.block.ids[3].iter().filter(|id| **id == 0).count() as u64;
-        self.index.first.push(self.block.row(0));
-        self.content.clear();
-        for values in self.block.columns(self.table) {
-            column::encode(values, &mut self.content);
-            values.clear();
-        }
-        pages.write(&mut self.index.section, &self.content)
-    }
+    /// The positions of the rows that are decoded, within the page.
+    pub wanted: Range<usize>,
 }

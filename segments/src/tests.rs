@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::error::Result;
+use beam_cores::Cores;
 use beam_model::{Fact, LogIndex, Term, TermId};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -50,13 +51,22 @@ impl Model {
     }
 
     fn file(&self) -> Vec<u8> {
-        let (mut builder, mut file) = (Builder::default(), Vec::new());
-        for ((fact, inserted), deleted) in &self.versions {
-            builder.add_fact(fact, &Order::ALL, *inserted, *deleted);
+        self.file_by(&Threads::default())
+    }
+
+    fn file_by(&self, threads: &Threads) -> Vec<u8> {
+        // Each thread fills a builder of its own.
+        let mut parts = Vec::from_iter((0..threads.cores.count()).map(|_| Builder::default()));
+        let mut turns = (0..parts.len()).cycle();
+        for (((fact, inserted), deleted), part) in self.versions.iter().zip(&mut turns) {
+            parts[part].add_fact(fact, &Order::ALL, *inserted, *deleted);
         }
-        self.terms.iter().for_each(|(id, term)| builder.add_term(id, term));
-        self.pins.iter().for_each(|id| builder.pin(id));
-        builder.write(&mut file).unwrap();
+        self.terms.iter().zip(&mut turns).for_each(|((id, term), part)| parts[part].add_term(id, term));
+        self.pins.iter().zip(&mut turns).for_each(|(id, part)| parts[part].pin(id));
+
+        let (mut builder, mut file) = (Builder::default(), Vec::new());
+        parts.into_iter().for_each(|part| builder.absorb(part));
+        builder.write(threads, &mut file).unwrap();
         file
     }
 
@@ -70,6 +80,12 @@ impl Model {
             .filter(|((fact, _), deleted)| order.has_graph(&fact.graph) && table.is_past() == (**deleted != NEVER));
         rows.map(|((fact, inserted), deleted)| (order.arrange(fact), *inserted, *deleted)).collect()
     }
+}
+
+/// The plain way to write, and tiny tasks on 1, 2 and 16 threads.
+fn all_threads() -> Vec<Threads> {
+    let tiny = [1, 2, 16].map(|cores| Threads { cores: Cores::new(cores), task_rows: 16 });
+    [Threads::default()].into_iter().chain(tiny).collect()
 }
 
 /// Each with its position.
@@ -162,9 +178,9 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
             let from = segment.terms_from(&id).unwrap().map(Result::unwrap).map(|(id, term)| (id, term.to_vec()));
             assert!(from.eq(model.terms.range(id..).map(|(id, term)| (*id, term.clone()))));
         }
-        assert!(memory.used() <= limit.max(index_bytes), "{} of {limit} bytes", memory.used());
+        assert!(memory.used() <= limit.max(index_bytes + limit / 2), "{} of {limit} bytes", memory.used());
         drop(segment);
-        assert!(memory.used() <= limit / 256);
+        assert_eq!(memory.used(), 0);
     }
 }
 
@@ -217,7 +233,7 @@ fn long_terms_are_decompressed_only_when_they_are_read() {
     let ids = BTreeSet::from_iter((0..16).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))));
     let (mut builder, mut file) = (Builder::default(), Vec::new());
     (0..).zip(&ids).for_each(|(local, id)| builder.add_term(id, &vec![7; if local % 2 == 0 { 9 } else { LONG }]));
-    builder.write(&mut file).unwrap();
+    builder.write(&Threads::default(), &mut file).unwrap();
     let memory = Memory::new(1 << 30);
     let segment = Segment::open(Arc::new(file), &memory).unwrap();
 
@@ -236,34 +252,62 @@ fn long_terms_are_decompressed_only_when_they_are_read() {
     assert_eq!(lengths, [9, LONG].repeat(8));
 }
 
-#[test]
-fn terms_from_all_zstd_pages_stay_cached_although_the_pages_do_not_fit() {
+/// A segment whose terms take about three times a limit of 1 MiB.
+fn many_terms(memory: &Memory) -> (Arc<Segment>, Arc<Counted>) {
     let (mut builder, mut file) = (Builder::default(), Vec::new());
-    let ids = Vec::from_iter((0..40_000).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))));
-    // The first byte counts as the kind of a term, and no kind has enough terms for a table of symbols.
-    ids.iter().for_each(|id| builder.add_term(id, &id.0[1..].repeat(4)));
-    builder.write(&mut file).unwrap();
+    for id in (0..40_000).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))) {
+        builder.add_term(&id, &id.0[1..].repeat(4));
+    }
+    builder.write(&Threads::default(), &mut file).unwrap();
     let file = Arc::new(Counted(file, AtomicU64::new(0)));
-    let segment = Segment::open(file.clone(), &Memory::new(1 << 20)).unwrap();
-    let locals = Vec::from_iter((0..segment.ids()).step_by(100));
-    let expected = Vec::from_iter(segment.term_ids(&locals).unwrap().iter().map(|id| id.0[1..].repeat(4)));
-    let reads = ["first", "again"].map(|_| {
-        let (before, mut terms) = (file.1.load(Relaxed), Vec::new());
-        segment
-            .terms_at(&locals, &mut |_, term| {
-                terms.push(term.to_vec());
-                ControlFlow::Continue(())
-            })
-            .unwrap();
-        assert_eq!(terms, expected);
-        file.1.load(Relaxed) - before
-    });
-    assert!(reads[0] > 10 && reads[1] == 0, "{reads:?}");
+    (Segment::open(file.clone(), memory).unwrap(), file)
+}
 
+/// Reads terms one by one, so that each page that is not cached is a read of the file. Returns the number of these.
+fn reads_for(segment: &Segment, file: &Counted, locals: impl Iterator<Item = u32>) -> u64 {
     let before = file.1.load(Relaxed);
-    assert!((0..1000).all(|local| segment.term_at(local).unwrap().is_some()));
-    let reads = file.1.load(Relaxed) - before;
-    assert!(reads < 100, "{reads} reads for neighbours that are asked for one by one");
+    for local in locals {
+        let expected = segment.term_id(local).unwrap().0[1..].repeat(4);
+        assert_eq!(segment.term_at(local).unwrap().as_deref(), Some(&expected[..]));
+    }
+    file.1.load(Relaxed) - before
+}
+
+#[test]
+fn the_pages_in_use_are_cached_although_their_segment_does_not_fit() {
+    const LIMIT: u64 = 1 << 20;
+    let memory = Memory::new(LIMIT);
+    let (segment, file) = many_terms(&memory);
+    // Each part takes more than half of the limit, so it must evict the one before.
+    for part in [0..6000, 30_000..36_000, 12_000..18_000] {
+        let reads = [(); 12].map(|()| reads_for(&segment, &file, part.clone().step_by(10)));
+        assert!(reads[0] > 100 && reads[11] <= 2, "{part:?}: {reads:?}");
+        assert!((LIMIT / 2..=LIMIT).contains(&memory.used()), "{} bytes", memory.used());
+    }
+}
+
+#[test]
+fn a_repeated_scan_of_more_than_fits_finds_many_pages_in_the_cache() {
+    // The scan reads a page of the dictionary and one of terms for each id. Together they take 2 MiB.
+    let scan = || (0..40_000).step_by(128);
+    let (segment, file) = many_terms(&Memory::new(3 << 19));
+    let reads = [(); 11].map(|()| reads_for(&segment, &file, scan()));
+    let pages = 2 * scan().count() as u64;
+    assert!(reads[1..].iter().sum::<u64>() < 10 * pages * 2 / 3, "{reads:?} reads of {pages} pages");
+}
+
+#[test]
+fn threads_read_the_right_terms_while_they_evict_each_others_pages() {
+    const LIMIT: u64 = 128 << 10;
+    let memory = Memory::new(LIMIT);
+    let (segment, file) = many_terms(&memory);
+    Cores::new(8).map(0..8, |seed| {
+        let mut chance = StdRng::seed_from_u64(seed);
+        reads_for(&segment, &file, (0..2000).map(|_| chance.random_range(0..40_000)))
+    });
+    assert!(memory.used() <= LIMIT, "{} bytes", memory.used());
+    drop(segment);
+    assert_eq!(memory.used(), 0);
 }
 
 #[test]
@@ -293,7 +337,7 @@ fn many_ids_are_found_in_fewer_reads_than_the_dictionary_has_pages() {
 fn one_of_many_versions_of_a_fact_is_found_in_one_page() {
     let (fact, mut builder, mut file) = (fact(&mut StdRng::seed_from_u64(5), 9), Builder::default(), Vec::new());
     (0..100_000).for_each(|i| builder.add_fact(&fact, &[Order::Spog], 2 * i, 2 * i + 1));
-    builder.write(&mut file).unwrap();
+    builder.write(&Threads::default(), &mut file).unwrap();
     let segment = Segment::open(file, &Memory::new(1 << 20)).unwrap();
     let ids = segment.local_ids(&Order::Spog.arrange(&fact)).unwrap().unwrap();
     for index in [0, 510, 512, 199_998] {
@@ -305,14 +349,13 @@ fn one_of_many_versions_of_a_fact_is_found_in_one_page() {
 #[test]
 fn a_merged_segment_equals_one_that_is_built_at_once() {
     let (mut chance, memory) = (StdRng::seed_from_u64(2), Memory::new(1 << 20));
+    let all_threads = all_threads();
     for n in [3, 20, 2000].repeat(20) {
         let sizes: Vec<usize> = (0..chance.random_range(1..7)).map(|_| (1 << chance.random_range(0..11)) - 1).collect();
         let live = &mut BTreeSet::new();
         let models: Vec<Model> = sizes.iter().map(|facts| Model::random(&mut chance, *facts, n, live)).collect();
         let segments: Vec<Arc<Segment>> = models.iter().map(|m| Segment::open(m.file(), &memory).unwrap()).collect();
         let sweep_until = chance.random_bool(0.7).then(|| LogIndex(chance.random_range(0..1 << 40)));
-        let mut merged = Vec::new();
-        merge(&segments, &EveryOther, sweep_until, &mut merged).unwrap();
 
         let mut expected = Model::default();
         for model in models {
@@ -329,7 +372,13 @@ fn a_merged_segment_equals_one_that_is_built_at_once() {
             used.extend(expected.versions.keys().flat_map(|(fact, _)| Order::Spog.arrange(fact)));
             expected.terms.retain(|id, _| used.contains(id) || EveryOther.needs_term(id).unwrap());
         }
-        assert!(merged == expected.file(), "{sizes:?}, swept until {sweep_until:?}");
+        let file = expected.file();
+        for threads in &all_threads {
+            let mut merged = Vec::new();
+            merge(&segments, &EveryOther, sweep_until, threads, &mut merged).unwrap();
+            assert!(merged == file, "{sizes:?}, swept until {sweep_until:?}, {threads:?}");
+            assert!(expected.file_by(threads) == file, "{sizes:?}, {threads:?}");
+        }
     }
 }
 
@@ -340,7 +389,7 @@ fn damage_to_any_byte_is_reported() {
     let read_all = |file: Vec<u8>| {
         let segment = Segment::open(file, &memory)?;
         Holders::of([TermId::DEFAULT_GRAPH].into_iter(), [&segment].into_iter())?;
-        merge(&[segment], &EveryOther, None, &mut Vec::new())
+        merge(&[segment], &EveryOther, None, &Threads::default(), &mut Vec::new())
     };
     read_all(file.clone()).unwrap();
     for at in 0..file.len() {
@@ -418,14 +467,14 @@ fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
             }
         }
         let mut file = Vec::new();
-        builder.write(&mut file).unwrap();
+        builder.write(&Threads::default(), &mut file).unwrap();
         file
     };
     let whole = file_of(0..2);
     let texts = Vec::from_iter(terms.values());
 
-    // With this much memory, the pages of terms fit, but only about half of them become resident.
-    let tight = 5 * 4096 * Segment::open(whole.clone(), &Memory::new(0)).unwrap().index.texts.section.pages() as u64;
+    // With this much memory, some pages of terms are cached, but not all.
+    let tight = 1024 * Segment::open(whole.clone(), &Memory::new(0)).unwrap().texts.len() as u64;
     for (limit, step) in [(0, 1), (0, 301), (tight, 1), (tight, 37), (1 << 30, 1), (1 << 30, 301)] {
         let memory = Memory::new(limit);
         let segment = Segment::open(whole.clone(), &memory).unwrap();
@@ -442,10 +491,10 @@ fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
             assert!(step == 1 || segment.term_at(local).unwrap().as_deref() == found.as_deref());
         }
 
-        let resident = segment.texts.iter().filter(|slot| slot.get().is_some()).count();
-        assert!(limit != tight || (1..segment.texts.len()).contains(&resident), "{resident} pages are resident");
+        let cached = (0..segment.texts.len()).filter(|page| segment.texts.snapshot().get(*page).is_some()).count();
+        assert!(limit != tight || (1..segment.texts.len()).contains(&cached), "{cached} pages are cached");
         drop(segment);
-        assert!(limit == 0 || memory.used() == 0, "{} of {limit} bytes are not returned", memory.used());
+        assert_eq!(memory.used(), 0);
     }
 
     struct Alone;
@@ -461,7 +510,9 @@ fn terms_with_symbols_are_read_and_merged_as_they_were_added() {
         }
     }
     let halves = [0..1, 1..2].map(|half| Segment::open(file_of(half), &Memory::new(0)).unwrap());
-    let mut merged = Vec::new();
-    merge(&halves, &Alone, None, &mut merged).unwrap();
-    assert!(merged == whole);
+    for threads in all_threads() {
+        let mut merged = Vec::new();
+        merge(&halves, &Alone, None, &threads, &mut merged).unwrap();
+        assert!(merged == whole, "{threads:?}");
+    }
 }

@@ -10,7 +10,7 @@ use crate::Order;
 use crate::column::{self, VALUES_MAX as PAGE_ROWS};
 use crate::error::Result;
 use crate::lifetimes::span;
-use crate::memory::{Account, Memory, PageKind};
+use crate::memory::{Account, Key, Memory};
 use crate::page::{PageReader, PageWriter, ReadAt, Section, damaged, read_index};
 use serde::{Deserialize, Serialize};
 use std::io::Write;
@@ -133,18 +133,13 @@ impl Tombstones {
     fn page(&self, group: &TombstoneGroup, of_group: usize) -> Result<Arc<Page>> {
         let (number, rows) =
             (group.first_page + of_group, (group.count as usize - of_group * PAGE_ROWS).min(PAGE_ROWS));
-        self.account.cached_page(
-            PageKind::Tombstones,
-            number,
-            |_| 16 * rows,
-            || {
-                PageReader::default().read(&*self.file, &self.index.section, number, |mut content| {
-                    let mut page = Page::default();
-                    page.iter_mut().try_for_each(|values| column::decode(&mut content, rows, 0..rows, values))?;
-                    Some(page)
-                })
-            },
-        )
+        self.account.get_or_keep(Key::Tombstones(number), 16 * rows, || {
+            PageReader::default().read(&*self.file, &self.index.section, number, |mut content| {
+                let mut page = Page::default();
+                page.iter_mut().try_for_each(|values| column::decode(&mut content, rows, 0..rows, values))?;
+                Some(page)
+            })
+        })
     }
 }
 

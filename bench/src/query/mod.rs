@@ -4,6 +4,7 @@
 
 pub mod broad;
 mod content;
+pub mod cores;
 mod document;
 mod layered;
 mod live;
@@ -12,6 +13,7 @@ pub mod scale;
 mod strained;
 mod union;
 mod variants;
+mod workload;
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;

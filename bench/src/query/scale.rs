@@ -4,10 +4,8 @@
 //! the processes share two cores. All clusters run at once and take turns. The first one is the floor of the others,
 //! and their answers must have as many rows as its own.
 
-use super::broad::population::Population;
-use super::broad::template::Template;
-use super::broad::write_facts;
-use super::{geometric_mean, read_queries};
+use super::geometric_mean;
+use super::workload::{Case, Workload};
 use crate::figures::Figures;
 use crate::loaded::Beam;
 use crate::logs;
@@ -18,7 +16,7 @@ use beam_client::Position;
 use beam_rdf::read::open;
 use beam_testbed::TopologyBuilder;
 use beam_wire::Role;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 const FLOOR: &str = "the first cluster";
 /// A query is counted as slow if its busiest process takes more than this many times as long as in the first cluster.
@@ -26,32 +24,11 @@ const RATIO_MAX: f64 = 2.0;
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// RDF: .nt .nq .ttl .trig .rdf, also .gz and .zst. Without it, the facts and queries are those of `broad`
-    #[arg(requires = "queries")]
-    file: Option<PathBuf>,
-    /// A directory of .rq files
-    queries: Option<PathBuf>,
+    #[command(flatten)]
+    workload: Workload,
     /// The numbers of partitions to measure
     #[arg(long, value_delimiter = ',', default_values_t = [1, 2, 4, 8], value_parser = clap::value_parser!(u32).range(1..))]
     partitions: Vec<u32>,
-    /// The size of the generated facts
-    #[arg(long, value_name = "MILLIONS", default_value_t = 2.0, conflicts_with = "file")]
-    facts: f64,
-    /// The seed of the generated facts and constants
-    #[arg(long, default_value_t = 1, conflicts_with = "file")]
-    seed: u64,
-    /// A figure is the median of this many runs
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..))]
-    turns: u16,
-    /// Run the nodes with this `beam`, to compare releases
-    #[arg(long, value_name = "PATH")]
-    program: Option<PathBuf>,
-}
-
-/// A query with its text in each turn. The first turn only warms the caches.
-struct Case {
-    name: String,
-    texts: Vec<String>,
 }
 
 /// What a cluster has spent on some work.
@@ -77,29 +54,10 @@ struct Load {
 }
 
 pub fn run(args: Args) -> Result<Figures> {
-    ensure!(args.facts.is_finite() && args.facts > 0.0, "--facts takes a number above 0");
     let home = tempfile::tempdir()?;
-    let (file, cases) = workload(&args, home.path())?;
+    let (file, cases) = args.workload.prepare(home.path())?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(measure(&args, &file, &cases))
-}
-
-/// The file of facts and the queries. Generated facts are written to a directory.
-fn workload(args: &Args, directory: &Path) -> Result<(PathBuf, Vec<Case>)> {
-    let turns = usize::from(args.turns) + 1;
-    if let (Some(file), Some(queries)) = (&args.file, &args.queries) {
-        let queries = read_queries(queries)?.into_iter();
-        let cases = queries.map(|query| Case { name: query.name, texts: vec![query.text; turns] });
-        return Ok((file.clone(), cases.collect()));
-    }
-
-    let population = Population { millions: args.facts, seed: args.seed };
-    let mut cases = Vec::new();
-    for template in Template::all().filter(|template| !template.is_update()) {
-        let texts = (0..turns).map(|turn| Ok(template.draw(population, turn)?.text)).collect::<Result<_>>()?;
-        cases.push(Case { name: template.name, texts });
-    }
-    Ok((write_facts(directory, population)?, cases))
 }
 
 async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
@@ -129,7 +87,7 @@ async fn start(args: &Args, partitions: u32) -> Result<Beam> {
     for i in 1..=partitions {
         topology = topology.node(&format!("view-{i}"), "a", &[Role::View]).partition(i, partitions);
     }
-    let program = args.program.clone().map_or_else(std::env::current_exe, Ok)?;
+    let program = args.workload.program()?;
     Beam::of(logs::start_program(program, topology, |_| true).await?).await
 }
 

@@ -205,7 +205,15 @@ impl Validator<'_, '_> {
     fn read_of(&self, direction: Direction, keys: Vec<[Id; 3]>) -> Read {
         let (has_subject, has_object) = direction.orient((true, false));
         let graphs = self.cx.setup.dataset.default.clone();
-        Read { given: [has_subject, true, has_object], keys, by_object: false, objects: None, graphs, is_merged: true }
+        Read {
+            given: [has_subject, true, has_object],
+            keys,
+            by_object: false,
+            objects: None,
+            graphs,
+            is_merged: true,
+            extent: None,
+        }
     }
 
     fn record(&self, read: &Read) -> Result<()> {

@@ -17,6 +17,7 @@ use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions, config};
 use beam_control::telemetry::audit::Audit;
+use beam_cores::Cores;
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::{Dns, Env, Sizes, Task};
 use beam_wire::quic::OwnNode;
@@ -59,6 +60,7 @@ pub struct Local {
     wan: Wan,
     resolver: Arc<dyn Dns>,
     sizes: Sizes,
+    cores: Option<Cores>,
     running: BTreeMap<Name, Node>,
     /// The node of a process that has only one. Its clients call it in memory.
     only_node: OwnNode,
@@ -74,6 +76,8 @@ pub struct LocalOptions {
     pub sizes: Sizes,
     /// The further settings of the topology.
     pub additions: Additions,
+    /// The cores that all views share, if not those of the process.
+    pub cores: Option<Cores>,
 }
 
 impl Local {
@@ -94,9 +98,9 @@ impl Local {
         directory: &Path,
         dns: impl Into<Option<SocketAddr>>,
         wan: Wan,
-        LocalOptions { sizes, additions }: LocalOptions,
+        LocalOptions { sizes, additions, cores }: LocalOptions,
     ) -> Result<Local> {
-        let mut local = Local { sizes, ..Local::new(topology, directory, wan) };
+        let mut local = Local { sizes, cores, ..Local::new(topology, directory, wan) };
         local.live.set_additions(additions);
         let env = Env::real(local.resolver.clone());
         if let Some(address) = dns.into() {
@@ -138,6 +142,7 @@ impl Local {
             directory: directory.to_owned(),
             wan,
             sizes: Sizes::default(),
+            cores: None,
             running: BTreeMap::new(),
             only_node: OwnNode::default(),
             dns: None,
@@ -222,7 +227,10 @@ impl Local {
         let env = self.env_of(&node.datacenter, &node.roles).child(name.as_str());
         let directory = node_directory(&self.directory, name);
         let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
-        let options = NodeOptions { backup: self.backup.clone(), audit: self.audit.clone(), ..options };
+        let mut options = NodeOptions { backup: self.backup.clone(), audit: self.audit.clone(), ..options };
+        if let Some(cores) = &self.cores {
+            options.view_store.cores = cores.clone();
+        }
         let options = if self.has_gateway { options.beside_gateway() } else { options };
         let starting = Node::start_following(env, options, self.live.clone());
         let node = starting.await.with_context(|| format!("cannot start node {name}"))?;

@@ -11,7 +11,7 @@ use super::state::State;
 use super::store::Store;
 use super::tombstones::Deletion;
 use super::versions::FactVersion;
-use beam_segments::{Builder, NEVER, Order, Packed};
+use beam_segments::{Builder, Gap, NEVER, Order, Packed};
 use beam_wire::database::Catalog;
 use beam_wire::{DatabaseId, Fact, LogIndex, TermId};
 use bytes::Bytes;
@@ -71,6 +71,12 @@ impl Batch<'_> {
         self.writes.builder.reserve_ids(ids);
     }
 
+    /// Adds the versions, terms and deletions of another batch for the same database, which must have no other writes.
+    pub fn absorb(&mut self, other: Batch<'_>) {
+        self.writes.builder.absorb(other.writes.builder);
+        self.writes.deletions.extend(other.writes.deletions);
+    }
+
     /// Deletes all facts of some graphs.
     pub fn clear(&mut self, clear: Clear) {
         self.writes.clears.push(clear);
@@ -81,7 +87,7 @@ impl Batch<'_> {
         self.writes.deletions.push(Deletion { fact: *fact, orders, inserted, deleted });
     }
 
-    /// Adds a version that the store does not have, in some orders. Its terms must follow: [`Batch::lacks_term`].
+    /// Adds a version that the store does not have, in some orders. Its terms must follow: [`Batch::gap_of`].
     pub fn put_version(&mut self, orders: &[Order], (fact, inserted, deleted): &FactVersion) {
         self.writes.builder.add_fact(fact, orders, inserted.0, deleted.map_or(NEVER, |deleted| deleted.0));
     }
@@ -104,9 +110,19 @@ impl Batch<'_> {
         self.writes.builder.pin(id);
     }
 
-    /// Whether a version or a pin of this batch has an id, and its term was not added.
-    pub fn lacks_term(&self, id: &TermId) -> bool {
-        self.writes.builder.lacks_term(id)
+    /// Where the term of an id belongs, if a version or a pin of this batch has the id and its term was not added.
+    pub fn gap_of(&self, id: &TermId) -> Option<Gap> {
+        self.writes.builder.gap_of(id)
+    }
+
+    /// Whether a term that was lacking was added since.
+    pub fn is_filled(&self, gap: Gap) -> bool {
+        self.writes.builder.is_filled(gap)
+    }
+
+    /// Adds an encoded term that was lacking, unless it was added since.
+    pub fn fill(&mut self, gap: Gap, text: &[u8]) {
+        self.writes.builder.fill(gap, text);
     }
 
     /// Adds an encoded term.

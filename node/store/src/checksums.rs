@@ -213,6 +213,21 @@ impl ChecksumChanges {
         }
     }
 
+    /// Adds other changes.
+    pub fn absorb(&mut self, ChecksumChanges(others): ChecksumChanges) {
+        for (index, changes) in others {
+            if self.0.get(&index).is_none_or(HashMap::is_empty) {
+                self.0.insert(index, changes);
+                continue;
+            }
+            for Change { range, count, hash, .. } in changes.into_values() {
+                let change = self.of(index, range as usize);
+                change.count += count;
+                change.hash += hash;
+            }
+        }
+    }
+
     fn of(&mut self, index: LogIndex, range: usize) -> &mut Change {
         let range = range as u32;
         self.0.entry(index).or_default().entry(range).or_insert(Change {

@@ -108,8 +108,10 @@ impl Snapshot {
             let frequent = |input: &Layer| local_pairs(input.segment(), state.progress.frequent.pairs().iter());
             let around = state.around(inputs, frequent)?;
             let inputs = Vec::from_iter(inputs.iter().map(|input| input.segment().clone()));
-            let segment: Held<Segment> =
-                target.files.hold(Some(is_cancelled), |out| beam_segments::cut(&inputs, &around, &cut, out))?;
+            let threads = self.store.background_threads();
+            let segment: Held<Segment> = target
+                .files
+                .hold(Some(is_cancelled), |out| beam_segments::cut(&inputs, &around, &cut, &threads, out))?;
             segments.extend((segment.content.ids() > 0).then_some(segment));
         }
         Ok(segments)

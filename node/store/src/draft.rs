@@ -47,7 +47,8 @@ impl Draft {
         if builder.is_empty() {
             return Ok(());
         }
-        let layer = Layer::new(store.new_layer_number(), store.files.hold(Some(&|| false), |out| builder.write(out))?);
+        let segment = store.files.hold(Some(&|| false), |out| builder.write(&store.threads(), out))?;
+        let layer = Layer::new(store.new_layer_number(), segment);
         lock(&store.drafts).get_mut(&self.number).expect("it is not dropped").replace_layers(&[], [layer]);
         while self.snapshot().segments().count() > LAYERS_MAX
             && let Some(job) = store.draft_job(self.number)?

@@ -63,7 +63,7 @@ impl Store {
         }
         let size = builder.rows() + builder.term_bytes() / TERM_BYTES_PER_ROW as usize;
         let is_large = self.sizes().is_reached(Size::DirectRows, size);
-        let segment = self.files.hold(is_large.then_some(&|| false), |out| builder.write(out))?;
+        let segment = self.files.hold(is_large.then_some(&|| false), |out| builder.write(&self.threads(), out))?;
         Ok(Some(Layer { lends, ..Layer::new(self.new_layer_number(), segment) }))
     }
 }

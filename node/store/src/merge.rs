@@ -12,7 +12,7 @@ use beam_segments::{Block, Lifetimes, NEVER, Order, SegmentError, Surroundings, 
 use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::{LogIndex, TermId};
-use std::cell::Cell;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// Deletions that are carried over at once, 100 bytes each.
 const DELETIONS_TOGETHER: usize = 16_384;
@@ -42,12 +42,14 @@ impl State {
         // Until a copy is finished, the facts that have a term may be still to come.
         let sweeps = (has_expired || has_lender || dropped_rows > 0) && self.progress.applied > LogIndex(0);
         let around = self.around(inputs, |input| self.dropped_pairs(input))?;
-        around.lends.set(has_lender && !sweeps);
+        around.lends.store(has_lender && !sweeps, Relaxed);
         let segments: Vec<_> = inputs.iter().map(|input| input.segment().clone()).collect();
-        let write =
-            |out: &mut dyn std::io::Write| beam_segments::merge(&segments, &around, sweeps.then_some(until), out);
+        let threads = if on_disk.is_some() { store.background_threads() } else { store.threads() };
+        let write = |out: &mut dyn std::io::Write| {
+            beam_segments::merge(&segments, &around, sweeps.then_some(until), &threads, out)
+        };
         let segment = store.files.hold(on_disk, write)?;
-        let layer = Layer { lends: around.lends.get(), ..Layer::new(number, segment) };
+        let layer = Layer { lends: around.lends.load(Relaxed), ..Layer::new(number, segment) };
         if has_expired && sweeps {
             reached(Branch::PastDropped);
         }
@@ -65,7 +67,7 @@ impl State {
             deletions: inputs.iter().map(|input| Order::ALL.map(|order| self.deletions(input, order))).collect(),
             dropped_pairs: inputs.iter().map(dropped_pairs).collect::<Result<_>>()?,
             others: others.collect(),
-            lends: Cell::new(false),
+            lends: AtomicBool::new(false),
         })
     }
 }
@@ -78,7 +80,7 @@ pub(super) struct Around<'a> {
     dropped_pairs: Vec<Vec<[u32; 2]>>,
     others: Vec<&'a Layer>,
     /// Whether the result has terms for the others.
-    lends: Cell<bool>,
+    lends: AtomicBool,
 }
 
 impl Surroundings for Around<'_> {
@@ -108,7 +110,7 @@ impl Surroundings for Around<'_> {
                 if is_mutated(Mutant::LentTermDropped) {
                     continue;
                 }
-                self.lends.set(true);
+                self.lends.store(true, Relaxed);
                 return Ok(true);
             }
         }

@@ -1,6 +1,7 @@
 //! How much memory a store takes, and where it keeps its files.
 
 use crate::disk_space::{room, space};
+use beam_cores::Cores;
 use beam_disk::budget::Budget;
 use beam_disk::{Directory, Disk, DiskSpace};
 use beam_wire::env::Sizes;
@@ -22,6 +23,8 @@ pub struct StoreOptions {
     pub disks: Arc<dyn Disks>,
     /// The disk space for temporary files and uncommitted parts. All views of a node share it.
     pub budget: Budget,
+    /// The cores on which its view applies, merges and answers queries.
+    pub cores: Cores,
 }
 
 impl Default for StoreOptions {
@@ -33,6 +36,7 @@ impl Default for StoreOptions {
             block_bytes: 512 << 10,
             disks: Arc::new(FileSystem),
             budget: Budget::new(room),
+            cores: Cores::default(),
         }
     }
 }

@@ -13,8 +13,10 @@ use super::released::Released;
 use super::state::State;
 use super::whole::{Notes, Whole};
 use crate::disk_space::Reserve;
+use beam_cores::Cores;
 use beam_disk::budget::Budget;
-use beam_wire::env::Sizes;
+use beam_segments::Threads;
+use beam_wire::env::{Size, Sizes};
 use beam_wire::{DatabaseId, LogIndex};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
@@ -207,6 +209,21 @@ impl Store {
     /// See [`StoreOptions::budget`].
     pub fn budget(&self) -> &Budget {
         &self.options.budget
+    }
+
+    /// See [`StoreOptions::cores`].
+    pub fn cores(&self) -> &Cores {
+        &self.options.cores
+    }
+
+    /// Who writes a segment that applying waits for.
+    pub(crate) fn threads(&self) -> Threads {
+        Threads { cores: self.cores().clone(), task_rows: self.sizes().get(Size::BatchRows) }
+    }
+
+    /// Who writes a segment that may take its time.
+    pub(crate) fn background_threads(&self) -> Threads {
+        Threads { cores: self.cores().in_background(), ..self.threads() }
     }
 
     /// The sizes of its batches, slices and chunks.

@@ -1,8 +1,8 @@
 //! For tests: a cluster of three datacenters in this process.
 
 use beam_client::{Builder, Client, ClientError, ClientOptions, Inference, Position, SHAPES_GRAPH, Statement};
-use beam_engine::STACK_BYTES;
 use beam_engine::testing::{Database, Table, convert};
+use beam_engine::{Cores, STACK_BYTES};
 use beam_node::local::Local;
 use beam_node::local::LocalOptions;
 use beam_node::local::wan::{Lab, Wan};
@@ -68,8 +68,18 @@ impl Cluster {
             let view = builder.node(&format!("view-{i}"), datacenters[i % 3], roles);
             builder = view.partition_of(i as u32 / 2 + 1, partitioning);
         }
-        let (mut topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
-        topology.view.cache_mib = cache_mib;
+        // Whatever the machine has, views get helpers.
+        Cluster::run(builder.with(|topology| topology.view.cache_mib = cache_mib), sizes, Cores::new(4))
+    }
+
+    /// One node, whose view has so many cores.
+    pub fn with_cores(cores: usize, sizes: Sizes) -> Cluster {
+        let node = TopologyBuilder::new(&["a"]).node("all", "a", &[Role::Log, Role::View, Role::Api]).partition(1, 1);
+        Cluster::run(node.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(cores))
+    }
+
+    fn run(builder: TopologyBuilder, sizes: Sizes, cores: Cores) -> Cluster {
+        let (topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
         let runtime =
             tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
 
@@ -81,7 +91,7 @@ impl Cluster {
                 directory.path(),
                 dns,
                 wan,
-                LocalOptions { sizes: sizes.clone(), ..LocalOptions::default() },
+                LocalOptions { sizes: sizes.clone(), cores: Some(cores), ..LocalOptions::default() },
             )
             .await
             .unwrap();

@@ -16,6 +16,7 @@ mod search;
 mod shapes;
 mod shapes_generated;
 mod sweeps;
+mod threads;
 mod union;
 mod wordings;
 

@@ -33,6 +33,7 @@ mod segments;
 mod spatial;
 mod system_graphs;
 mod terms;
+mod threads;
 mod versions;
 
 impl Applier {
@@ -59,7 +60,7 @@ pub(super) fn open_with(
     checkpoint_indexes: u64,
     history: u64,
 ) -> (Store, Applier) {
-    let options = StoreOptions::tiny();
+    let options = StoreOptions { cores: beam_cores::Cores::new(3), ..StoreOptions::tiny() };
     // While another test starts a process, that has copies of all locks for a moment, also of those that were just released.
     let mut attempts = (0..100_000).map(|_| Store::open(directory, &model::cluster(), serves, &options));
     let opened = attempts.find(|opened| !matches!(opened, Err(beam_store::OpenError::InUse { .. })));

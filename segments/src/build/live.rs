@@ -6,6 +6,9 @@
 use crate::Order;
 use crate::error::Result;
 use crate::lifetimes::NEVER;
+use crate::table_writer::NewRow;
+use crate::threads::Threads;
+use beam_cores::Cores;
 
 const SUBJECT: usize = 0;
 const PREDICATE: usize = 1;
@@ -29,8 +32,8 @@ struct Row {
     orders_and_inserted: u64,
 }
 
-/// The ids of rows as an order arranges them, with the indexes of insertion and deletion.
-type Ascending<'a> = &'a mut dyn Iterator<Item = ([u32; 4], u64, u64)>;
+/// Rows as an order arranges them.
+type Ascending<'a> = &'a mut dyn Iterator<Item = NewRow>;
 
 impl LiveRows {
     pub fn add(&mut self, ids: [u32; 4], orders: impl Iterator<Item = Order>, inserted: u64) {
@@ -43,6 +46,12 @@ impl LiveRows {
         self.rows.push(Row { ids, orders_and_inserted });
     }
 
+    /// Adds the rows of others, whose ids have other numbers.
+    pub fn absorb(&mut self, others: LiveRows, renumber: impl Fn([u32; 4]) -> [u32; 4]) {
+        self.rows.extend(others.rows.into_iter().map(|row| Row { ids: renumber(row.ids), ..row }));
+        self.counts.iter_mut().zip(others.counts).for_each(|(ours, theirs)| *ours += theirs);
+    }
+
     /// The number of rows in all orders.
     pub fn len(&self) -> usize {
         self.counts.iter().sum()
@@ -52,26 +61,32 @@ impl LiveRows {
     pub fn for_each_order(
         mut self,
         locals: &[u32],
+        threads: &Threads,
         mut each: impl FnMut(Order, Ascending<'_>) -> Result<()>,
     ) -> Result<()> {
-        self.rows.iter_mut().for_each(|row| row.ids = row.ids.map(|number| locals[number as usize]));
-        let mut sorter = Sorter { ids: locals.len(), spare: Vec::new() };
+        let cores = if self.rows.len() > threads.task_rows { threads.cores.clone() } else { Cores::default() };
+        cores.map(self.rows.chunks_mut(threads.task_rows), |rows| {
+            rows.iter_mut().for_each(|row| row.ids = row.ids.map(|number| locals[number as usize]))
+        });
+        let sort = |rows: &mut Vec<Row>, columns: &[usize]| sort(rows, columns, locals.len());
 
         let mut by_predicate = self.rows;
-        sorter.sort(&mut by_predicate, &[PREDICATE, OBJECT, SUBJECT, GRAPH]);
-        let mut by_subject = of_orders(&by_predicate, bit(Order::Spog) | bit(Order::Gspo));
-        sorter.sort(&mut by_subject, &[SUBJECT]);
+        sort(&mut by_predicate, &[PREDICATE, OBJECT, SUBJECT, GRAPH]);
+        let further = [(bit(Order::Spog) | bit(Order::Gspo), SUBJECT), (bit(Order::Opsg), OBJECT)];
+        let sorted = cores.map(further, |(orders, column)| {
+            let mut rows = of_orders(&by_predicate, orders);
+            sort(&mut rows, &[column]);
+            rows
+        });
+        let Ok([by_subject, by_object]) = <[_; 2]>::try_from(sorted) else { unreachable!("each has a result") };
         each(Order::Spog, &mut ascending(Order::Spog, &by_subject))?;
         each(Order::Posg, &mut ascending(Order::Posg, &by_predicate))?;
-
-        let mut by_object = by_predicate;
-        by_object.retain(|row| row.is_in(bit(Order::Opsg)));
-        sorter.sort(&mut by_object, &[OBJECT]);
         each(Order::Opsg, &mut ascending(Order::Opsg, &by_object))?;
+        drop((by_predicate, by_object));
 
         let mut by_graph = by_subject;
         by_graph.retain(|row| row.is_in(bit(Order::Gspo)));
-        sorter.sort(&mut by_graph, &[GRAPH]);
+        sort(&mut by_graph, &[GRAPH]);
         each(Order::Gspo, &mut ascending(Order::Gspo, &by_graph))
     }
 }
@@ -93,36 +108,30 @@ fn of_orders(rows: &[Row], orders: u64) -> Vec<Row> {
 }
 
 /// The rows of an order, of some that are sorted in it.
-fn ascending(order: Order, rows: &[Row]) -> impl Iterator<Item = ([u32; 4], u64, u64)> {
+fn ascending(order: Order, rows: &[Row]) -> impl Iterator<Item = NewRow> {
     let mut previous = None;
     let all = rows.iter().filter(move |row| row.is_in(bit(order)));
     all.map(move |row| (order.permute(row.ids), row.orders_and_inserted & ((1 << ORDERS_SHIFT) - 1), NEVER))
         .filter(move |row| previous.replace(*row) != Some(*row))
 }
 
-struct Sorter {
-    ids: usize,
-    spare: Vec<Row>,
-}
-
-impl Sorter {
-    /// Sorts by some columns, of which the first counts most. Rows that are equal in all of them keep their order.
-    fn sort(&mut self, rows: &mut Vec<Row>, columns: &[usize]) {
-        for column in columns.iter().rev().copied() {
-            if rows.is_sorted_by_key(|row| row.ids[column]) {
-                continue;
-            }
-            let mut starts = vec![0u32; self.ids + 1];
-            rows.iter().for_each(|row| starts[row.ids[column] as usize + 1] += 1);
-            (1..self.ids).for_each(|id| starts[id] += starts[id - 1]);
-
-            self.spare.resize(rows.len(), rows[0]);
-            for row in rows.iter() {
-                let start = &mut starts[row.ids[column] as usize];
-                self.spare[*start as usize] = *row;
-                *start += 1;
-            }
-            std::mem::swap(rows, &mut self.spare);
+/// Sorts by some columns, of which the first counts most. Rows that are equal in all of them keep their order.
+fn sort(rows: &mut Vec<Row>, columns: &[usize], ids: usize) {
+    let mut spare = Vec::new();
+    for column in columns.iter().rev().copied() {
+        if rows.is_sorted_by_key(|row| row.ids[column]) {
+            continue;
         }
+        let mut starts = vec![0u32; ids + 1];
+        rows.iter().for_each(|row| starts[row.ids[column] as usize + 1] += 1);
+        (1..ids).for_each(|id| starts[id] += starts[id - 1]);
+
+        spare.resize(rows.len(), rows[0]);
+        for row in rows.iter() {
+            let start = &mut starts[row.ids[column] as usize];
+            spare[*start as usize] = *row;
+            *start += 1;
+        }
+        std::mem::swap(rows, &mut spare);
     }
 }

@@ -3,14 +3,17 @@
 //! A cut is a merge that drops more. Rows keep their order, so nothing is sorted. A first pass over the rows finds the
 //! ids and terms that the part needs, and a second one writes it.
 
-use super::{Cursor, IdBits, Keep, KeptIds, Merged, Surroundings};
+use super::rows::Centres;
+use super::{IdBits, Keep, KeptIds, Merged, Surroundings};
 use crate::Order;
 use crate::dictionary::DictionaryReader;
 use crate::error::Result;
 use crate::lifetimes::{Lifetimes, NEVER};
 use crate::page::PageWriter;
 use crate::segment::Segment;
-use crate::table::{Table, TableIndex, TableWriter, split};
+use crate::table::{Table, split};
+use crate::table_writer::TableWriter;
+use crate::threads::Threads;
 use beam_model::{LogIndex, TermId};
 use std::io::Write;
 use std::sync::Arc;
@@ -51,11 +54,17 @@ pub enum Pinning {
 ///
 /// # Panics
 /// As [`merge`](super::merge).
-pub fn cut(inputs: &[Arc<Segment>], surroundings: &dyn Surroundings, cut: &Cut<'_>, out: &mut dyn Write) -> Result<()> {
+pub fn cut(
+    inputs: &[Arc<Segment>],
+    surroundings: &dyn Surroundings,
+    cut: &Cut<'_>,
+    threads: &Threads,
+    out: &mut dyn Write,
+) -> Result<()> {
     let ids_max = inputs.iter().map(|input| input.ids() as usize).sum();
     let mut placed = Placed::with_capacity(ids_max);
     let on_id = |id| placed.push((cut.placement)(&id));
-    let mut merged = Merged::of(inputs, surroundings, Lifetimes::outliving(cut.oldest), on_id)?;
+    let mut merged = Merged::of(inputs, surroundings, threads, Lifetimes::outliving(cut.oldest), on_id)?;
     merged.as_of = cut.at.0;
 
     let uses = Uses::of(&merged, &placed)?;
@@ -66,11 +75,12 @@ pub fn cut(inputs: &[Arc<Segment>], surroundings: &dyn Surroundings, cut: &Cut<'
     for table in Table::all() {
         index.tables[table.number()] = match table {
             Table::Live(order) | Table::Past(order) => {
-                let only_centres = |cursor| Cursor { centres: Some(placed.centres(order)), ..cursor };
-                let cursors = merged.cursors(table).into_iter().map(only_centres).collect();
-                merged.write_table(&mut pages, table, cursors, Some(&kept_ids))?
+                merged.write_table(&mut pages, table, Some(placed.centres(order)), Some(&kept_ids))?
             }
-            Table::Pins => write_pins(&mut pages, &pins, &kept_ids)?,
+            Table::Pins => {
+                let rows = pins.iter().map(|pin| ([kept_ids.rank(*pin); 4], 0, NEVER));
+                TableWriter::new(table, threads).write(&mut pages, rows)?
+            }
         };
     }
     index.write(pages)
@@ -99,7 +109,7 @@ impl Placed {
     }
 
     /// The column that decides where a row of an order belongs, and the ids that the cut has there.
-    fn centres(&self, order: Order) -> (usize, &IdBits) {
+    fn centres(&self, order: Order) -> Centres<'_> {
         match order {
             Order::Spog => (0, &self.subjects),
             Order::Gspo => (1, &self.subjects),
@@ -193,12 +203,4 @@ fn choose_terms(merged: &mut Merged<'_>, cut: &Cut<'_>, uses: Uses) -> Result<(K
         }
     }
     Ok((merged.keep_only(kept), pins))
-}
-
-fn write_pins(pages: &mut PageWriter<'_>, pins: &[u32], kept_ids: &KeptIds) -> Result<TableIndex> {
-    let mut writer = TableWriter::new(Table::Pins);
-    for pin in pins {
-        writer.add(pages, [kept_ids.rank(*pin); 4], 0, NEVER)?;
-    }
-    writer.finish(pages)
 }

@@ -6,9 +6,8 @@
 //! zstd page    size of the entries(LEB128)  zstd(entries)
 //! ```
 //!
-//! The terms that a query needs are spread over all pages. So pages are kept in memory, decoded, only if all of a segment fit.
-//! Otherwise a term is taken from its coded page by itself, which is too quick to cache it. Few terms are not worth a
-//! table of [symbols](crate::symbols), and earlier formats have none. Of such pages, the wanted terms are cached.
+//! The terms that a query needs are spread over all pages. So a coded page is cached as it is, and each term is decoded by itself. Few
+//! terms are not worth a table of [symbols](crate::symbols), and earlier formats have none. Such pages are cached decompressed.
 
 mod write;
 
@@ -17,13 +16,11 @@ pub(crate) use write::{Compression, write};
 use crate::column::read_number;
 use crate::dictionary::DictionaryReader;
 use crate::error::Result;
-use crate::memory::{Memory, PageKind, TextKey};
 use crate::page::{PageReader, Section, damaged};
 use crate::segment::Segment;
 use crate::symbols::Symbols;
 use beam_model::TermId;
 use serde::{Deserialize, Serialize};
-use std::borrow::Cow;
 use std::cell::RefCell;
 use std::hint::{black_box, select_unpredictable};
 use std::ops::{ControlFlow, Deref, Range};
@@ -38,9 +35,6 @@ const PAGE_BYTES_MAX: u64 = 256 << 20;
 
 /// The terms for whose memory the processor waits at once.
 const TERMS_TOGETHER: usize = 32;
-
-/// A group of terms ends once its pages have so many bytes. No query counts that memory, and a read may stop at its first term.
-const BYTES_TOGETHER: usize = 1 << 20;
 
 thread_local! {
     /// Creating one takes longer than decompressing a page.
@@ -61,12 +55,6 @@ pub(crate) struct TextIndex {
 impl TextIndex {
     pub fn is_valid(&self) -> bool {
         self.first.len() == self.section.pages()
-    }
-
-    /// How many decoded pages may be kept in memory: all of them, or none.
-    pub fn pages_kept_in(&self, memory: &Memory) -> usize {
-        let pages = self.section.pages();
-        if (pages * PAGE_BYTES) as u64 <= memory.text_bytes_max() { pages } else { 0 }
     }
 
     fn page_of(&self, local: u32) -> usize {
@@ -122,47 +110,44 @@ impl AsRef<[u8]> for Text {
     }
 }
 
+/// The terms of a page, or their codes.
 #[derive(Default)]
 pub(crate) struct TextPage {
-    bytes: Vec<u8>,
-    terms: Vec<(u32, Range<u32>)>,
+    bytes: Box<[u8]>,
+    /// The local id of each term, and where it ends.
+    terms: Box<[(u32, u32)]>,
 }
 
 impl TextPage {
-    pub fn memory_bytes(&self) -> usize {
+    fn memory_bytes(&self) -> usize {
         size_of::<TextPage>() + self.bytes.len() + size_of_val(&*self.terms)
     }
 
     fn of_zstd(mut content: &[u8], first: u32) -> Option<TextPage> {
         let size = read_number(&mut content).filter(|size| *size <= PAGE_BYTES_MAX)?;
-        let bytes = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(content, size as usize)).ok()?;
-        let mut entries = Entries { rest: &bytes, local: first };
-        let mut terms = Vec::with_capacity(128);
-        while !entries.rest.is_empty() {
-            let length = entries.read()?.len();
-            let end = bytes.len() - entries.rest.len();
-            terms.push((entries.local, (end - length) as u32..end as u32));
-        }
-        terms.shrink_to_fit();
-        Some(TextPage { bytes, terms })
+        let entries = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(content, size as usize)).ok()?;
+        TextPage::of_entries(&entries, first, None)
     }
 
-    fn of_codes(content: &[u8], first: u32, symbols: &Symbols) -> Option<TextPage> {
-        let mut entries = Entries { rest: content, local: first };
-        let mut bytes = Vec::with_capacity(2 * PAGE_BYTES);
+    /// With symbols, it decodes the terms.
+    fn of_entries(entries: &[u8], first: u32, symbols: Option<&Symbols>) -> Option<TextPage> {
+        let mut bytes = Vec::with_capacity(entries.len().max(2 * PAGE_BYTES));
         let mut terms = Vec::with_capacity(128);
+        let mut entries = Entries { rest: entries, local: first };
         while !entries.rest.is_empty() {
-            let start = bytes.len() as u32;
-            symbols.decode(entries.read()?, &mut bytes)?;
-            terms.push((entries.local, start..bytes.len() as u32));
+            let stored = entries.read()?;
+            match symbols {
+                Some(symbols) => symbols.decode(stored, &mut bytes)?,
+                None => bytes.extend_from_slice(stored),
+            }
+            terms.push((entries.local, bytes.len() as u32));
         }
-        terms.shrink_to_fit();
         // An allocator may keep the whole capacity of a vector that shrinks.
-        Some(TextPage { bytes: bytes.to_vec(), terms })
+        Some(TextPage { bytes: bytes[..].into(), terms: terms[..].into() })
     }
 
     fn of_one(local: u32, term: &[u8]) -> TextPage {
-        TextPage { bytes: term.to_vec(), terms: vec![(local, 0..term.len() as u32)] }
+        TextPage { bytes: term.into(), terms: Box::new([(local, term.len() as u32)]) }
     }
 
     fn find(self: Arc<Self>, segment: &Segment, local: u32) -> Result<Text> {
@@ -176,8 +161,12 @@ impl TextPage {
 
     #[inline]
     fn term(&self, position: usize) -> &[u8] {
-        let (_, bytes) = &self.terms[position];
-        &self.bytes[bytes.start as usize..bytes.end as usize]
+        &self.bytes[self.start_of(position)..self.terms[position].1 as usize]
+    }
+
+    #[inline]
+    fn start_of(&self, position: usize) -> usize {
+        self.terms.get(position.wrapping_sub(1)).map_or(0, |(_, end)| *end as usize)
     }
 }
 
@@ -224,9 +213,6 @@ impl Segment {
         if !self.is_stored(local)? {
             return Ok(None);
         }
-        if self.caches_pages() {
-            return self.cached_text_page(self.index.texts.page_of(local))?.into_owned().find(self, local).map(Some);
-        }
         let mut page = TextPage::default();
         self.terms_at(&[local], &mut |_, term| {
             page = TextPage::of_one(local, term);
@@ -240,143 +226,133 @@ impl Segment {
     pub fn terms_at(&self, locals: &[u32], each: &mut Each<'_>) -> Result<()> {
         let index = &self.index.texts;
         let Some(lowest) = index.first.first() else { return Ok(()) };
+        let mut wanted =
+            Wanted { locals, done: locals.partition_point(|local| local < lowest), term: Vec::new(), each };
         let mut reader = PageReader::default();
-        let mut done = locals.partition_point(|local| local < lowest);
-        while done < locals.len() {
-            let rest = &locals[done..];
-            let each = &mut |position, term: &[u8]| each(done + position, term);
-            let (count, flow) = if self.caches_pages() {
-                self.terms_of_cached_pages(&rest[..rest.len().min(TERMS_TOGETHER)], each)?
-            } else {
-                let page = index.page_of(rest[0]);
-                let count = 1 + rest[1..].iter().take_while(|local| index.ids_of(page).contains(local)).count();
-                (count, self.terms_of_page(&mut reader, page, &rest[..count], each)?)
-            };
-            if flow.is_break() {
-                break;
-            }
-            done += count;
+        while !wanted.rest().is_empty() {
+            self.next_terms(&mut reader, &mut wanted)?;
         }
         Ok(())
     }
 
-    /// Reads the terms of some ids until their pages exceed [`BYTES_TOGETHER`]. Returns how many ids that has covered.
-    fn terms_of_cached_pages(&self, locals: &[u32], each: &mut Each<'_>) -> Result<(usize, ControlFlow<()>)> {
-        // In loops without branches, the processor loads many things at once: the slots of the pages, then what each step needs.
-        let numbers = self.index.texts.pages_of(locals);
-        black_box(
-            numbers.iter().filter_map(|number| self.texts[*number].get()).fold(0, |all, page| all ^ page.terms.len()),
-        );
-
-        let mut pages = Vec::with_capacity(locals.len());
-        // For each id, the position of its page among those, and where it probably is in that.
-        let mut places = Vec::with_capacity(locals.len());
-        let (mut ids, mut bytes) = (0..0, 0);
-        for (local, number) in locals.iter().zip(numbers) {
-            if !ids.contains(local) {
-                if bytes > BYTES_TOGETHER {
-                    break;
-                }
-                let page = self.cached_text_page(number)?;
-                bytes += page.bytes.len();
-                pages.push(page);
-                ids = self.index.texts.ids_of(number);
-            }
-            // Stored terms are spread evenly.
-            let guess = (local - ids.start) as usize * pages[pages.len() - 1].terms.len() / ids.len().max(1);
-            places.push((pages.len() - 1, guess));
-        }
-
-        let guessed =
-            || places.iter().filter_map(|(page, guess)| Some((&pages[*page], pages[*page].terms.get(*guess)?)));
-        black_box(guessed().fold(0, |all, (_, (local, _))| all ^ local));
-        let byte = |page: &TextPage, position: u32| page.bytes.get(position as usize).copied().unwrap_or(0);
-        black_box(guessed().fold(0, |all, (page, (_, bytes))| all ^ byte(page, bytes.start) ^ byte(page, bytes.end)));
-
-        let flow = places.iter().copied().enumerate().try_for_each(|(i, (page, guess))| {
-            let page = &pages[page];
-            let is_right = page.terms.get(guess).is_some_and(|(local, _)| *local == locals[i]);
-            let position = if is_right { Some(guess) } else { page.position(locals[i]) };
-            position.map_or(ControlFlow::Continue(()), |position| each(i, page.term(position)))
-        });
-        Ok((places.len(), flow))
-    }
-
-    /// Reads some terms of one page, in a segment whose pages are not cached.
-    fn terms_of_page(
-        &self,
-        reader: &mut PageReader,
-        page: usize,
-        locals: &[u32],
-        each: &mut Each<'_>,
-    ) -> Result<ControlFlow<()>> {
+    /// Reads the next [`TERMS_TOGETHER`] terms, and the others of their pages.
+    fn next_terms(&self, reader: &mut PageReader, wanted: &mut Wanted<'_>) -> Result<()> {
         let index = &self.index.texts;
-        let Some(symbols) = index.symbols_of(page) else { return self.terms_of_zstd_page(reader, page, locals, each) };
-        reader.read(&*self.file, &index.section, page, |content| {
-            let mut entries = Entries { rest: content, local: index.first[page] };
-            let mut codes = entries.read()?;
-            let mut term = Vec::new();
-            for (i, local) in locals.iter().enumerate() {
-                while entries.local < *local && !entries.rest.is_empty() {
-                    codes = entries.read()?;
-                }
-                if entries.local == *local {
-                    term.clear();
-                    symbols.decode(codes, &mut term)?;
-                    if each(i, &term).is_break() {
-                        return Some(ControlFlow::Break(()));
+        let (first, locals) = (wanted.done, &wanted.rest()[..wanted.rest().len().min(TERMS_TOGETHER)]);
+        let numbers = index.pages_of(locals);
+
+        // In loops that do little else, the processor loads many things at once: the pages, then what each step needs.
+        let cached = self.texts.snapshot();
+        let mut places = [None; TERMS_TOGETHER];
+        for (place, number) in places.iter_mut().zip(&numbers) {
+            *place = cached.get(*number).map(|page| (&**page, 0));
+        }
+        for ((place, number), local) in places.iter_mut().zip(&numbers).zip(locals) {
+            if let Some((page, guess)) = place {
+                // Stored terms are spread evenly.
+                let ids = index.ids_of(*number);
+                *guess = (local - ids.start) as usize * page.terms.len() / ids.len().max(1);
+            }
+        }
+        let guessed = || places.iter().flatten();
+        black_box(guessed().fold(0, |all, (page, guess)| all ^ page.start_of(*guess)));
+        black_box(guessed().fold(0, |all, (page, guess)| all ^ page.bytes.get(page.start_of(*guess)).unwrap_or(&0)));
+
+        while let Some(number) = numbers.get(wanted.done - first).copied() {
+            match places[wanted.done - first] {
+                Some((page, guess)) => self.give_term(number, page, guess, wanted)?,
+                None => self.terms_in_file(reader, number, wanted)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the next wanted term, from a page as the cache has it. `guess` is where it probably is.
+    #[inline]
+    fn give_term(&self, number: usize, page: &TextPage, guess: usize, wanted: &mut Wanted<'_>) -> Result<()> {
+        let local = wanted.rest()[0];
+        let is_right = page.terms.get(guess).is_some_and(|(found, _)| *found == local);
+        let position = if is_right { Some(guess) } else { page.position(local) };
+        wanted
+            .give(position.map(|position| page.term(position)), self.index.texts.symbols_of(number))
+            .ok_or_else(|| damaged(&*self.file, "the codes of a term are invalid"))
+    }
+
+    /// Gives the wanted terms of a page that is not cached, and offers that to the cache.
+    fn terms_in_file(&self, reader: &mut PageReader, number: usize, wanted: &mut Wanted<'_>) -> Result<()> {
+        let index = &self.index.texts;
+        let (ids, symbols) = (index.ids_of(number), index.symbols_of(number));
+        // The next id is in this page, unless the index is damaged.
+        let mut is_next = true;
+        let mut has_next = |wanted: &Wanted<'_>| {
+            std::mem::take(&mut is_next) || wanted.rest().first().is_some_and(|local| ids.contains(local))
+        };
+        let is_kept = self.account.admits(PAGE_BYTES);
+        if symbols.is_some() && !is_kept {
+            // That is quicker than listing all terms of the page.
+            return reader.read(&*self.file, &index.section, number, |content| {
+                let mut entries = Entries { rest: content, local: ids.start };
+                let mut codes = entries.read()?;
+                while has_next(wanted) {
+                    let local = wanted.rest()[0];
+                    while entries.local < local && !entries.rest.is_empty() {
+                        codes = entries.read()?;
                     }
+                    wanted.give((entries.local == local).then_some(codes), symbols)?;
                 }
-            }
-            Some(ControlFlow::Continue(()))
-        })
-    }
-
-    fn caches_pages(&self) -> bool {
-        !self.texts.is_empty()
-    }
-
-    fn cached_text_page(&self, number: usize) -> Result<Cow<'_, Arc<TextPage>>> {
-        let slot = &self.texts[number];
-        let from_file = || self.read_text_page(&mut PageReader::default(), number);
-        match slot.get() {
-            Some(resident) => Ok(Cow::Borrowed(resident)),
-            None => self.account.text_page(slot, number, from_file).map(Cow::Owned),
+                Some(())
+            });
         }
-    }
 
-    /// Reads terms through the cache of terms, which does not get the rest of their page.
-    fn terms_of_zstd_page(
-        &self,
-        reader: &mut PageReader,
-        number: usize,
-        locals: &[u32],
-        each: &mut Each<'_>,
-    ) -> Result<ControlFlow<()>> {
-        for (i, local) in locals.iter().copied().enumerate() {
-            let key = TextKey::Term(local);
-            let single = match self.account.texts(key) {
-                Some(single) => single,
-                None => {
-                    let from_file = || self.read_text_page(reader, number);
-                    let page = self.account.cached_page(PageKind::Texts, number, TextPage::memory_bytes, from_file)?;
-                    let Some(position) = page.position(local) else { continue };
-                    self.account.keep_texts(key, TextPage::of_one(local, page.term(position)))
-                }
-            };
-            if each(i, single.term(0)).is_break() {
-                return Ok(ControlFlow::Break(()));
-            }
+        let page = Arc::new(self.read_text_page(reader, number, None)?);
+        if is_kept {
+            self.texts.keep(&self.account, number, page.clone(), page.memory_bytes());
         }
-        Ok(ControlFlow::Continue(()))
+        while has_next(wanted) {
+            self.give_term(number, &page, 0, wanted)?;
+        }
+        Ok(())
     }
 
-    fn read_text_page(&self, reader: &mut PageReader, number: usize) -> Result<TextPage> {
+    /// With the symbols of a coded page, it decodes its terms.
+    fn read_text_page(&self, reader: &mut PageReader, number: usize, symbols: Option<&Symbols>) -> Result<TextPage> {
         let index = &self.index.texts;
         reader.read(&*self.file, &index.section, number, |content| match index.symbols_of(number) {
-            Some(symbols) => TextPage::of_codes(content, index.first[number], symbols),
+            Some(_) => TextPage::of_entries(content, index.first[number], symbols),
             None => TextPage::of_zstd(content, index.first[number]),
         })
+    }
+}
+
+/// The terms that a read still has to give.
+struct Wanted<'a> {
+    locals: &'a [u32],
+    done: usize,
+    /// Room for a decoded term.
+    term: Vec<u8>,
+    each: &'a mut Each<'a>,
+}
+
+impl<'a> Wanted<'a> {
+    #[inline]
+    fn rest(&self) -> &'a [u32] {
+        self.locals.get(self.done..).unwrap_or_default()
+    }
+
+    /// Gives the next term, if it is stored. Returns none if its codes are invalid.
+    #[inline]
+    fn give(&mut self, stored: Option<&[u8]>, symbols: Option<&Symbols>) -> Option<()> {
+        let flow = match (stored, symbols) {
+            (None, _) => ControlFlow::Continue(()),
+            (Some(term), None) => (self.each)(self.done, term),
+            (Some(codes), Some(symbols)) => {
+                self.term.clear();
+                symbols.decode(codes, &mut self.term)?;
+                (self.each)(self.done, &self.term)
+            }
+        };
+        self.done = if flow.is_break() { self.locals.len() } else { self.done + 1 };
+        Some(())
     }
 }
 
@@ -391,7 +367,9 @@ impl TextReader {
     /// The term of a local id that has one.
     pub fn term(&mut self, segment: &Segment, local: u32) -> Result<Text> {
         if self.page.terms.last().is_none_or(|(last, _)| *last < local) {
-            self.page = Arc::new(segment.read_text_page(&mut self.reader, segment.index.texts.page_of(local))?);
+            let number = segment.index.texts.page_of(local);
+            let symbols = segment.index.texts.symbols_of(number);
+            self.page = Arc::new(segment.read_text_page(&mut self.reader, number, symbols)?);
         }
         self.page.clone().find(segment, local)
     }

@@ -60,7 +60,7 @@ fn the_checks_find_violations() {
 
 /// The crates of the product, from the ground up. A crate depends only on those of lower floors.
 const FLOORS: [&[&str]; 10] = [
-    &["wire/model"],
+    &["wire/model", "node/cores"],
     &["wire/env", "segments", "node/geo", "node/iri"],
     &["wire", "node/functions"],
     &["certs", "node/disk", "node/rdf", "node/sparql", "node/text"],

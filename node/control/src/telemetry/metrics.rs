@@ -126,6 +126,12 @@ pub fn of_stderr(to: &mut Exposition, lost_lines: u64) {
     to.add("stderr_lost_lines_total", "Lines that were dropped because stderr was blocked.", &[], lost_lines);
 }
 
+/// Adds the CPU time that this process has spent on work which any of its cores could have done.
+pub fn of_cores(to: &mut Exposition, parallel: std::time::Duration) {
+    let help = "CPU time of queries, applying and merging that any core could have taken.";
+    to.add("parallel_cpu_seconds_total", help, &[], parallel.as_secs_f64());
+}
+
 /// Adds what a node has observed of its disks, its links and its process.
 pub fn of_vitals(to: &mut Exposition, vitals: &Vitals) {
     let Vitals { node, datacenter, counters, ailments } = vitals;

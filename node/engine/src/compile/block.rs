@@ -12,6 +12,7 @@ use super::Compiler;
 use super::definitions::Definition;
 use super::formulas::Constant;
 use super::templates::Reruns;
+use crate::context::experience::JoinId;
 use crate::context::kept::Runs;
 use crate::plan::{Action, Consumer, Join, Modifier, Node, Role, Step, Subquery};
 use crate::rows::batch::Var;
@@ -268,7 +269,7 @@ impl Compiler<'_> {
             has_observer,
             is_part: false,
             nearest: Vec::new(),
-            choices: Default::default(),
+            id: JoinId::new(),
         }
     }
 

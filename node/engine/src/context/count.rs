@@ -30,7 +30,7 @@ pub async fn count_up_to(
     }
     let given = terms.map(|term| term.is_some());
     let graphs = graphs.clone();
-    let read = Read { given, keys: vec![key], by_object: false, objects: None, graphs, is_merged: false };
+    let read = Read { given, keys: vec![key], by_object: false, objects: None, graphs, is_merged: false, extent: None };
 
     let mut facts = 0;
     let mut subjects = HashSet::default();

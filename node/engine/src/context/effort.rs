@@ -18,7 +18,6 @@ impl Effort {
         spent
     }
 
-    /// Threads that plan at once may lose some of these additions, which does no harm.
     pub fn spend(&self, estimates: usize) {
         self.0.store(self.0.load(Relaxed) + estimates, Relaxed);
     }

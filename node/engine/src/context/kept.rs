@@ -1,4 +1,4 @@
-//! What the joins of a query keep from one batch to the next: hash tables, adjacency lists, and the counts that decide about both.
+//! What the joins of a query keep from one batch to the next: hash tables, adjacency lists, and results of functions.
 
 use super::changed_keys::ChangedKeys;
 use super::geometries::Geometries;
@@ -16,17 +16,18 @@ use beam_wire::graphs::Graphs;
 use bytes::Bytes;
 use foldhash::HashMap;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex};
 
-/// For each key, what the choice of an access must know, and the structure once it is built.
-type Entries<Key, State, Built> = Mutex<HashMap<Key, (State, Option<Arc<Built>>)>>;
+/// What is made once for each key. A thread that makes it holds its lock.
+pub type Shelf<Key, Made> = Mutex<HashMap<Key, Arc<Mutex<Made>>>>;
 
 #[derive(Default)]
 pub struct Kept {
-    pub tables: Entries<TableKey, TableState, HashTable>,
-    pub indexes: Entries<IndexKey, KeyCount, Index>,
+    /// The inner option is none for a table that does not fit.
+    pub tables: Shelf<TableKey, Option<Option<Arc<HashTable>>>>,
+    pub indexes: Shelf<ListsKey, AskedLists>,
     /// By the numbers of expressions. Each thread that evaluates one takes a memo of its own.
     pub memos: Mutex<HashMap<usize, Vec<Memo>>>,
     /// The long literals that were parsed as geometries.
@@ -37,7 +38,8 @@ pub struct Kept {
     pub languages: Mutex<HashMap<Id, TermId>>,
     /// The rows of the subqueries that must not run again.
     pub settled: Mutex<BTreeMap<SettledKey, Settled>>,
-    pub gathering: Gathering,
+    /// For larger gathered batches, the terms that the steps compute would take too much memory. None without such terms.
+    pub gathered_rows_max: Mutex<Option<usize>>,
     /// At an api node, the objects that views have left out because they are frequent.
     pub frequent: Mutex<BTreeSet<TermId>>,
     largest_scan: AtomicUsize,
@@ -84,6 +86,24 @@ pub struct Settled {
 /// The number of a pattern, and the position of its key: 0 for the subject, 2 for the object.
 pub type IndexKey = (usize, usize);
 
+/// What tells adjacency lists apart. Several patterns may have the same.
+#[derive(PartialEq, Eq, Hash)]
+pub struct ListsKey {
+    pub predicate: Id,
+    pub graphs: Graphs,
+    /// The position of the key.
+    pub from: usize,
+    pub is_incoming: bool,
+}
+
+/// What the view has answered when it was asked for some adjacency lists.
+#[derive(Default)]
+pub struct AskedLists {
+    /// The number of keys with which it was last asked.
+    pub keys: usize,
+    pub index: Option<Arc<Index>>,
+}
+
 /// The adjacency lists of a pattern.
 pub struct Index {
     pub facts: Indexed,
@@ -108,7 +128,7 @@ impl Kept {
             languages,
             settled,
             filters: _,
-            gathering: _,
+            gathered_rows_max: _,
             frequent: _,
             largest_scan: _,
         } = self;
@@ -122,28 +142,6 @@ impl Kept {
         settled.retain(|_, settled| settled.runs == Runs::Once);
         let columns = settled.values_mut().flat_map(|settled| &mut Arc::make_mut(&mut settled.rows).columns);
         ids.release(end, columns.flat_map(|(_, column)| column))
-    }
-
-    pub fn table_state(&self, key: &TableKey) -> TableState {
-        lock(&self.tables).get(key).map_or(TableState::Spent(0.0), |(state, _)| *state)
-    }
-
-    /// Notes that a batch is read by its keys, although a table would be possible.
-    pub fn spend(&self, key: TableKey, costs: Option<TableCosts>) {
-        if let Some(costs) = costs
-            && let (TableState::Spent(spent), _) =
-                lock(&self.tables).entry(key).or_insert((TableState::Spent(0.0), None))
-        {
-            *spent += costs.by_keys;
-        }
-    }
-
-    /// Adds the keys of a batch to those that a pattern has had.
-    pub fn count_keys(&self, key: IndexKey, keys: usize) -> KeyCount {
-        let mut indexes = lock(&self.indexes);
-        let (count, _) = indexes.entry(key).or_default();
-        count.keys += keys;
-        *count
     }
 
     /// The most rows that were expected or returned of a fragment without keys.
@@ -165,6 +163,13 @@ pub struct KeyCount {
     pub refused_at: usize,
     /// The rows of the last batch for which a predicate scan was refused or given up.
     pub unscanned_rows: usize,
+}
+
+impl KeyCount {
+    /// So many keys, and no refusal.
+    pub fn of(keys: usize) -> KeyCount {
+        KeyCount { keys, ..KeyCount::default() }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -213,17 +218,4 @@ pub struct Memo {
     /// By the numbers of the inputs.
     pub results: Vec<Id>,
     pub held: Held,
-}
-
-/// Whether the joins of a query gather batches, and how large.
-pub struct Gathering {
-    pub is_on: AtomicBool,
-    /// For more rows, the terms that the steps compute would take too much memory.
-    pub rows_max: AtomicUsize,
-}
-
-impl Default for Gathering {
-    fn default() -> Gathering {
-        Gathering { is_on: AtomicBool::new(false), rows_max: AtomicUsize::new(usize::MAX) }
-    }
 }

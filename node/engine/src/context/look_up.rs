@@ -1,6 +1,6 @@
 //! Reads facts by their term ids, without a plan: the axioms of an ontology, and stored shapes.
 
-use super::{Context, Cx};
+use super::{Cx, Shared};
 use crate::Result;
 use crate::data::Read;
 use crate::limits::fact_key::Key;
@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The facts of some keys, whatever the rights of the query are. It may stop once it has `enough`.
 pub async fn look_up(cx: Cx<'_>, keys: &[Key], graphs: &Graphs, enough: usize) -> Result<Vec<Fact>> {
-    let Context { ids, data, .. } = cx;
+    let Shared { ids, data, .. } = &**cx;
     let mut numbers = ids.number(keys.iter().flatten().flatten().copied())?.into_iter();
     let mut by_places: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for key in keys {
@@ -23,7 +23,15 @@ pub async fn look_up(cx: Cx<'_>, keys: &[Key], graphs: &Graphs, enough: usize) -
     let mut held = cx.resources.memory.hold("its facts");
     for (given, keys) in by_places {
         let keys = keys.into_iter().collect();
-        let read = Read { given, keys, by_object: false, objects: None, graphs: graphs.clone(), is_merged: false };
+        let read = Read {
+            given,
+            keys,
+            by_object: false,
+            objects: None,
+            graphs: graphs.clone(),
+            is_merged: false,
+            extent: None,
+        };
         let mut pages = ids.read(*data, read);
         while found.len() < enough
             && let Some([s, p, o, g]) = pages.try_next().await?

@@ -5,6 +5,7 @@ pub mod centre;
 pub mod changed_keys;
 pub mod count;
 pub mod effort;
+pub mod experience;
 pub mod geometries;
 pub mod kept;
 pub mod look_up;
@@ -15,6 +16,7 @@ pub mod spill;
 pub mod statistics;
 pub mod streams;
 pub mod table;
+pub mod task;
 pub mod traversed;
 pub mod values;
 pub mod vocabulary;
@@ -26,45 +28,34 @@ use crate::data::dataset::Dataset;
 use crate::data::site::Site;
 use crate::data::source::Fragments;
 use crate::data::spool::Spool;
-use crate::limits::cores::Cores;
-use crate::limits::memory::{Held, Memory};
+use crate::limits::Limits;
+use crate::limits::memory::Memory;
 use crate::limits::meter::Meter;
 use crate::limits::reads::Reads;
 use crate::limits::spill::Scratch;
 use crate::limits::tuning::{BATCH_ROWS_PER_LOOKUP_KEY, LOCAL_KEY};
-use crate::limits::{Limits, lock};
 use crate::rows::batch::{Batch, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, Ids, Room, UNBOUND};
 use crate::schema::Schema;
 use crate::schema::schemas::Schemas;
+use beam_cores::Cores;
 use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::message::query::Wanted;
 use beam_wire::{TermId, Version, codec};
 use centre::Centre;
-use effort::Effort;
 use kept::Kept;
 use measure::Measurements;
 use oxiri::Iri;
 use oxrdf::Variable;
 use statistics::PatternStatistics;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
+use task::Task;
 use traversed::Traversed;
 use vocabulary::VocabularyReader;
-
-/// A query lets other tasks run after it has handled this many rows.
-const PAUSE_ROWS: usize = 32_768;
-/// Any call of [`Context::work`] counts as so many more rows, so that a loop over empty batches pauses, too.
-const CALL_ROWS: usize = 32;
-/// The nanoseconds that count as one row.
-const ROW_STEPS: usize = 64;
-
-/// The batches that are on their way through the steps of a query count against its memory beyond this size, which only queries of
-/// hundreds of steps or variables reach.
-const BATCHES_FREE_BYTES: usize = 16 << 20;
 
 /// How a query is run.
 pub struct Options {
@@ -111,8 +102,29 @@ impl Options {
 
 pub type Cx<'a> = &'a Context<'a>;
 
-/// What all operators of a running query share.
+/// What the operators of a running query use: what all of them share, and what belongs to the [task] in which they run.
 pub struct Context<'a> {
+    shared: Arc<Shared<'a>>,
+    pub(crate) task: Task,
+}
+
+impl<'a> std::ops::Deref for Context<'a> {
+    type Target = Shared<'a>;
+
+    #[inline]
+    fn deref(&self) -> &Shared<'a> {
+        &self.shared
+    }
+}
+
+impl std::ops::DerefMut for Context<'_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        Arc::get_mut(&mut self.shared).expect("a query is set up before it has further tasks")
+    }
+}
+
+/// What all tasks of a running query share.
+pub struct Shared<'a> {
     /// The facts that it reads.
     pub data: &'a dyn Data,
     /// The numbers of its terms.
@@ -168,8 +180,6 @@ pub struct QueryResources {
     pub(crate) shortcuts: Arc<Memory>,
     /// The memory for the replies of views, once there are any.
     reply_memory: OnceLock<Arc<Memory>>,
-    /// The size of the batches that its joins hold, and what of it counts.
-    batches: Mutex<(usize, Held)>,
     /// The room for its rows on the disk.
     pub(crate) scratch: Option<Scratch>,
     /// The room for its terms.
@@ -185,14 +195,16 @@ pub struct State {
     pub(crate) kept: Kept,
     pub(crate) traversed: Traversed,
     pub(crate) measurements: Measurements,
-    /// What planning may still do for the current decision.
-    pub(crate) effort: Effort,
     blank_prefix: OnceLock<String>,
     /// How many blank nodes it has made.
     pub(crate) blanks: AtomicU64,
     /// How many hash tables have overflowed into files.
     pub(crate) overflows: AtomicU64,
-    worked: AtomicUsize,
+    /// Whether it has made a morsel, which may run beside the rest of it.
+    pub(crate) has_morsels: AtomicBool,
+    has_paused: AtomicBool,
+    /// The work that its ended tasks have done since their last pauses.
+    unpaused_work: AtomicUsize,
 }
 
 impl<'a> Context<'a> {
@@ -227,7 +239,6 @@ impl<'a> Context<'a> {
             memory: room.memory.clone(),
             shortcuts: room.memory.for_shortcuts(),
             reply_memory: OnceLock::new(),
-            batches: Mutex::new((0, room.memory.hold("the rows between its steps"))),
             scratch: Scratch::for_rows(&options.limits),
             room: room.clone(),
         };
@@ -237,13 +248,15 @@ impl<'a> Context<'a> {
             kept: Kept::default(),
             traversed: Traversed::new(sizes, resources.shortcuts.hold("its adjacency lists")),
             measurements: Measurements::default(),
-            effort: Effort::default(),
             blank_prefix: OnceLock::new(),
             blanks: AtomicU64::new(0),
             overflows: AtomicU64::new(0),
-            worked: AtomicUsize::new(0),
+            has_morsels: AtomicBool::new(false),
+            has_paused: AtomicBool::new(false),
+            unpaused_work: AtomicUsize::new(0),
         };
-        Context { data, ids: Ids::new(data.dictionary(), room), options, setup, resources, state }
+        let ids = Ids::new(data.dictionary(), room);
+        Context { shared: Arc::new(Shared { data, ids, options, setup, resources, state }), task: Task::default() }
     }
 
     /// Prepares it for patterns that are compiled one by one, without statistics, and whose rows are all read.
@@ -303,45 +316,9 @@ impl<'a> Context<'a> {
         self.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64
     }
 
-    /// Counts work, and pauses if that is due.
-    pub async fn work(&self, rows: usize) {
-        if self.state.worked.fetch_add(rows + CALL_ROWS, Relaxed) + rows >= PAUSE_ROWS {
-            self.state.worked.store(0, Relaxed);
-            let control = &self.options.limits.resources.control;
-            let facts = self.state.facts.load(Relaxed) as usize;
-            if control.is_on_network() && self.sizes().is_exceeded(Size::NetworkFacts, facts) {
-                control.leave_network().await;
-            }
-            tokio::task::yield_now().await;
-        }
-    }
-
-    /// As [`Context::work`], for work that a [`Meter`] has counted.
-    pub async fn work_steps(&self, steps: usize) {
-        self.work(steps / ROW_STEPS).await
-    }
-
     /// A budget for work that cannot pause. `what` is the subject of "need more than".
     pub fn meter(&self, what: &'static str) -> Meter<'_> {
         Meter::new(&self.options.limits, &self.options.env, &self.resources.memory, what)
-    }
-
-    /// Counts a batch that a step holds, until the result is dropped.
-    pub fn hold_batch(&'a self, batch: &Batch) -> Result<HeldBatch<'a>> {
-        let held = HeldBatch { cx: self, bytes: batch.bytes() };
-        let resized = self.resize_batches(|bytes| bytes + held.bytes);
-        resized.map(|()| held)
-    }
-
-    fn resize_batches(&self, change: impl FnOnce(usize) -> usize) -> Result<()> {
-        let (bytes, held) = &mut *lock(&self.resources.batches);
-        let was_free = *bytes <= BATCHES_FREE_BYTES;
-        *bytes = change(*bytes);
-        if was_free && *bytes <= BATCHES_FREE_BYTES {
-            Ok(())
-        } else {
-            held.resize(bytes.saturating_sub(BATCHES_FREE_BYTES))
-        }
     }
 
     /// Whether a term is an IRI or a blank node. These are equal only to themselves.
@@ -370,17 +347,5 @@ impl<'a> Context<'a> {
     pub fn has_new_blank(&self, id: Id) -> Result<bool> {
         let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
         Ok(self.state.blanks.load(Relaxed) > 0 && self.ids.kept(id)?.is_some_and(|text| has_it(&text)))
-    }
-}
-
-/// A batch that counts against the memory of its query.
-pub struct HeldBatch<'a> {
-    cx: Cx<'a>,
-    bytes: usize,
-}
-
-impl Drop for HeldBatch<'_> {
-    fn drop(&mut self) {
-        self.cx.resize_batches(|bytes| bytes - self.bytes).expect("less memory is always granted");
     }
 }

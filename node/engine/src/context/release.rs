@@ -75,6 +75,7 @@ impl<'a> Releaser<'a> {
     /// The caller holds no batch.
     pub fn release(&mut self) -> Result<()> {
         self.cx.state.traversed.clear()?;
+        self.cx.experience().forget_tables();
         self.cx.state.kept.release(&self.cx.ids, self.constants)?;
         self.remaining_bytes = self.cx.ids.bytes();
         Ok(())

@@ -6,7 +6,6 @@ use crate::rows::batch::{Batch, Rows, WEIGHT};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use futures::stream::TryStreamExt;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The rows to which a batch of so many columns grows.
 pub fn rows_for(cx: Cx<'_>, columns: usize) -> usize {
@@ -40,10 +39,9 @@ pub fn coalesce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, mut least: usize) -> Rows<'a
 impl Context<'_> {
     /// The next batch of a step, and how many rows were listed for it. Weights may hide that they were more than it has.
     pub async fn next_listed(&self, rows: &mut Rows<'_>) -> Result<Option<(Batch, usize)>> {
-        let before = self.state.facts.load(Relaxed);
+        let before = self.facts_so_far();
         let Some(batch) = rows.try_next().await? else { return Ok(None) };
-        let facts = (self.state.facts.load(Relaxed) - before) as usize;
-        // Other threads count their facts, too.
+        let facts = self.facts_so_far() - before;
         let weight = batch.get(WEIGHT).map_or(batch.len, |_| batch.weights().iter().map(|own| *own as usize).sum());
         let listed = facts.min(weight).max(batch.len);
         Ok(Some((batch, listed)))

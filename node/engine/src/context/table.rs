@@ -22,10 +22,11 @@ impl Table {
     /// What a row takes beside its columns, at most.
     pub const ROW_BYTES: usize = 48;
 
-    pub fn new(rows: Batch, on: &Bits) -> Table {
+    pub fn new(cx: Cx<'_>, rows: Batch, on: &Bits) -> Table {
         debug_assert!(on.iter().all(|var| !rows.column(var).contains(&UNBOUND)), "a key is unbound");
         let mut keys = KeySet::new(on);
-        let only = only_column(&rows, on);
+        // Ranks would order the keys by their ids, and threads give computed terms their ids in any order.
+        let only = only_column(&rows, on).filter(|ids| cx.ids.are_stable(ids));
         let ranks = only.and_then(|ids| Ranks::new(ids, SPAN_PER_ROW * rows.len));
         let (numbers, count) = match ranks.as_ref().zip(only) {
             Some((ranks, ids)) => (ranks.find(ids), ranks.members()),

@@ -68,6 +68,11 @@ pub trait Data: Statistics + Indexes + Send + Sync {
     /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of work.
     fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>>;
 
+    /// Where the facts of a read with one key are, so that parts of them can be read apart. None if they cannot.
+    fn extents<'a>(&'a self, _ids: KeyTerms<'a>, _read: Read) -> BoxFuture<'a, Result<Option<Vec<Extent>>>> {
+        Box::pin(async { Ok(None) })
+    }
+
     /// Whether the access paths with these hashes certainly have the same facts at another index of its epoch.
     fn is_same_at(&self, _other: beam_wire::LogIndex, _paths: &[u64], _clears: Clears) -> bool {
         false
@@ -93,6 +98,7 @@ pub trait Data: Statistics + Indexes + Send + Sync {
 }
 
 /// Which facts are read.
+#[derive(Clone)]
 pub struct Read {
     /// Whether keys have a subject, a predicate and an object.
     pub given: [bool; 3],
@@ -106,6 +112,17 @@ pub struct Read {
     pub graphs: Graphs,
     /// A triple in several of the graphs counts once. Data with a dictionary returns only one of its facts.
     pub is_merged: bool,
+    /// Only the facts in a part of one of its [extents](Data::extents). The parts of all extents together have each fact once.
+    pub extent: Option<Extent>,
+}
+
+/// Consecutive rows of a table in a view.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Extent {
+    /// The view's number for the table.
+    pub table: usize,
+    /// The positions of the rows.
+    pub rows: std::ops::Range<u64>,
 }
 
 impl Read {

@@ -2,7 +2,6 @@
 
 pub mod account;
 pub mod bloom;
-pub mod cores;
 pub mod error;
 pub mod fact_key;
 pub mod memory;
@@ -24,10 +23,6 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::time::Instant;
 use unusable::UnusableValues;
 use web::Web;
-
-/// The stack of threads that run queries. The engine recurses as deep as the parser lets brackets nest, and without optimisation its
-/// frames are several times larger.
-pub const STACK_BYTES: usize = if cfg!(debug_assertions) { 64 << 20 } else { 16 << 20 };
 
 /// The memory of one query, unless it is configured.
 pub const MEMORY_BYTES: usize = 512 << 20;

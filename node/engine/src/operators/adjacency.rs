@@ -12,15 +12,17 @@
 use crate::Result;
 use crate::context::Cx;
 use crate::context::changed_keys::ChangedKeys;
-use crate::context::kept::{Index, IndexKey};
+use crate::context::kept::{Index, IndexKey, KeyCount, ListsKey};
 use crate::data::indexes::{Indexed, ListScan, Property};
 use crate::limits::lock;
+use crate::limits::tuning::BATCH_ROWS_PER_ADJACENCY_KEY;
 use crate::plan::Triple;
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;
 use crate::rows::slot::Slot;
 use async_fn_stream::try_fn_stream;
+use beam_cores::Work;
 use beam_segments::numbering::ABSENT;
 use futures::TryStreamExt;
 use std::sync::Arc;
@@ -34,16 +36,36 @@ const SCAN_STEP_ROWS: usize = 8192;
 impl Index {
     /// The lists of a pattern by the variable that a batch binds. None if the view refuses them, or they do not fit into memory.
     pub fn get(cx: Cx<'_>, triple: &Triple, key @ (_, from): IndexKey) -> Result<Option<Arc<Index>>> {
-        let mut indexes = lock(&cx.state.kept.indexes);
-        let (count, index) = indexes.entry(key).or_default();
-        if index.is_none() {
-            let facts = cx.data.indexed(property(triple, from), count.keys, &cx.options.limits.resources.control)?;
-            *index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from, 0))?;
+        let keys = cx.experience().count_keys(key, KeyCount::default()).keys;
+        let property = property(triple, from);
+        let (predicate, graphs) = (property.predicate, property.graphs.clone());
+        let name = ListsKey { predicate, graphs, from, is_incoming: triple.is_incoming };
+        let asked = lock(&cx.state.kept.indexes).entry(name).or_default().clone();
+
+        // Morsels come in any order. So the view is asked for the same numbers of keys whichever is first, and a morsel with
+        // fewer keys than the view has wanted gets no lists.
+        let has_morsels = cx.state.has_morsels.load(Relaxed);
+        let mut asked = lock(&asked);
+        while asked.index.is_none() {
+            let next = if has_morsels {
+                (2 * asked.keys).max(cx.full_rows().div_ceil(BATCH_ROWS_PER_ADJACENCY_KEY))
+            } else {
+                keys
+            };
+            if next > keys || next <= asked.keys {
+                break;
+            }
+            let control = &cx.options.limits.resources.control;
+            let facts = cx.options.cores.run_as(Work::Serial, || cx.data.indexed(property, next, control))?;
+            asked.index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from, 0))?;
+            asked.keys = if asked.index.is_some() && !has_morsels { 0 } else { next };
         }
+
+        let index = if asked.keys <= keys { asked.index.clone() } else { None };
         if index.is_none() {
-            count.refused_at = count.keys;
+            cx.experience().count_keys(key, KeyCount { refused_at: keys, ..KeyCount::default() });
         }
-        Ok(index.clone())
+        Ok(index)
     }
 
     /// The lists of only the keys of a batch. None if a scan does not pay for these, or they do not fit into memory.
@@ -68,7 +90,7 @@ impl Index {
             cx.work(SCAN_STEP_ROWS).await;
         };
         if index.is_none() {
-            lock(&cx.state.kept.indexes).entry(key).or_default().0.unscanned_rows = batch.len;
+            cx.experience().count_keys(key, KeyCount { unscanned_rows: batch.len, ..KeyCount::default() });
         }
         Ok(index)
     }
@@ -143,7 +165,7 @@ impl Index {
                     let centres = triple.centre().column(&joined);
                     joined = joined.filter(|row| wanted.contains(centres[row]));
                 }
-                cx.state.facts.fetch_add(joined.len as u64, Relaxed);
+                cx.count_facts(joined.len);
                 joined.keep(&needed)
             };
             for added in self.join_added(cx, triple, &batch) {

@@ -6,6 +6,7 @@
 
 use super::deferred::by_group;
 use super::distinct::first_rows;
+use super::group::table::Yields;
 use super::seen::SeenIds;
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
@@ -42,6 +43,7 @@ const ELEMENT: Var = UNDECIDED + 1;
 /// Each column has a cell for each group, if the function needs it.
 pub struct State<'a> {
     pub aggregation: &'a Aggregation,
+    yields: Yields,
     distinct: Option<DistinctValues>,
     counts: Vec<i128>,
     /// The sample, the term of the extreme value, or the result of an accumulator.
@@ -74,13 +76,7 @@ impl DistinctValues {
     fn new(cx: Cx<'_>, aggregation: &Aggregation, keys: &Bits) -> Option<DistinctValues> {
         let vars = aggregation.distinct.as_ref()?;
         let held = cx.resources.memory.hold("its groups");
-        let is_one_count = keys.is_empty() && matches!(aggregation.function, Function::Count);
-        if is_one_count
-            && cx.optimizes(Optimization::Kernels)
-            && let [var] = Vec::from_iter(vars.iter())[..]
-            && aggregation.argument.as_ref().is_some_and(|argument| matches!(argument.code, Code::Variable(_)))
-            && let Some(seen) = SeenIds::new(cx, var)
-        {
+        if let Some(seen) = aggregation.bitmap(cx, keys) {
             return Some(DistinctValues::OfOneGroup { seen, held });
         }
         Some(DistinctValues::InTable { seen: KeySet::new(&vars.with(KEY)), overflow: Overflow::default(), held })
@@ -92,9 +88,10 @@ impl<'a> State<'a> {
     pub const ROW_BYTES: usize = 64 + KeySet::ROW_BYTES;
 
     /// `keys` are the variables that tell its groups apart.
-    pub fn new(cx: Cx<'_>, aggregation: &'a Aggregation, keys: &Bits) -> State<'a> {
+    pub fn new(cx: Cx<'_>, aggregation: &'a Aggregation, keys: &Bits, yields: Yields) -> State<'a> {
         State {
             aggregation,
+            yields,
             distinct: DistinctValues::new(cx, aggregation, keys),
             counts: Vec::new(),
             ids: Vec::new(),
@@ -131,6 +128,7 @@ impl<'a> State<'a> {
         debug_assert_eq!(groups.len(), batch.len);
         let (seen, overflow, held) = match &mut self.distinct {
             None => return self.add_all(cx, batch, groups).await,
+            Some(_) if self.aggregation.is_merged(batch) => return self.add_all(cx, batch, groups).await,
             Some(DistinctValues::OfOneGroup { seen, held }) => {
                 if let [count] = &mut self.counts[..] {
                     *count += seen.count_new(batch) as i128;
@@ -221,6 +219,9 @@ impl<'a> State<'a> {
     }
 
     async fn count(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
+        if self.add_counts(batch, groups) {
+            return Ok(());
+        }
         let mut weights = batch.weights();
         if let Some(partial) = self.aggregation.partial_of(batch) {
             for ((group, weight), count) in groups.iter().zip(weights).zip(cx.values_at_hand(partial)?) {
@@ -238,6 +239,13 @@ impl<'a> State<'a> {
         Ok(())
     }
 
+    /// Adds the counts of partial rows. Returns false for other rows.
+    fn add_counts(&mut self, batch: &Batch, groups: &[u32]) -> bool {
+        let Some(counts) = self.aggregation.counts_in(batch) else { return false };
+        groups.iter().zip(counts).for_each(|(group, count)| self.counts[*group as usize] += i128::from(count));
+        true
+    }
+
     fn add_weights(&mut self, groups: &[u32], weights: &[u32]) {
         match &mut self.counts[..] {
             [only] => *only += i128::from(weights.iter().copied().map(u64::from).sum::<u64>()),
@@ -250,7 +258,9 @@ impl<'a> State<'a> {
     /// Returns the rows that are left for accumulators.
     async fn sum(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<Vec<u32>> {
         let weights = batch.weights();
-        self.add_weights(groups, &weights);
+        if !self.add_counts(batch, groups) {
+            self.add_weights(groups, &weights);
+        }
         if !cx.optimizes(Optimization::Kernels) {
             return Ok(batch.rows_where(|_| true));
         }
@@ -430,6 +440,31 @@ impl<'a> State<'a> {
         Ok(results)
     }
 
+    /// Adds its cells to the [partial rows](super::group::partial) of some groups.
+    pub async fn add_partial_results(&mut self, cx: Cx<'_>, rows: Batch, groups: Range<usize>) -> Result<Batch> {
+        let aggregation = self.aggregation;
+        if !matches!(aggregation.function, Function::Count | Function::Other(Aggregate::Sum | Aggregate::Avg)) {
+            return Ok(aggregation.with_terms(rows, self.finish(cx, groups).await?));
+        }
+        // A count stays below 2⁶⁴ for the first four billion rows, whatever their weights are.
+        let counts = self.counts[groups.clone()].iter().map(|count| u64::try_from(*count).unwrap_or(u64::MAX));
+        let rows = aggregation.with_counts(rows, counts);
+        if let Function::Count = aggregation.function {
+            return Ok(rows);
+        }
+
+        for group in groups.clone() {
+            if self.accumulators[group].is_some() {
+                self.finish_accumulator(cx, group).await?;
+            }
+            if self.ids[group] != UNBOUND && !matches!(self.values[group], Scalar::Error) {
+                self.values[group] = Scalar::Unknown;
+            }
+        }
+        let rows = aggregation.with_values(rows, &self.values[groups.clone()]);
+        Ok(aggregation.with_terms(rows, self.ids[groups].to_vec()))
+    }
+
     /// Replaces the accumulator of a group by the id of its result. A group without one gets the result of no rows.
     async fn finish_accumulator(&mut self, cx: Cx<'_>, group: usize) -> Result<()> {
         let accumulator = self.accumulators[group].take();
@@ -454,8 +489,8 @@ impl<'a> State<'a> {
 
     /// The count by which the sum of a group is divided.
     fn divisor(&self, group: usize) -> Option<i128> {
-        Some(self.counts[group])
-            .filter(|count| *count > 0 && matches!(self.aggregation.function, Function::Other(Aggregate::Avg)))
+        let is_average = matches!(self.aggregation.function, Function::Other(Aggregate::Avg));
+        (is_average && self.yields == Yields::Results && self.counts[group] > 0).then(|| self.counts[group])
     }
 
     fn inline_result(&self, group: usize) -> Option<TermId> {
@@ -489,9 +524,23 @@ impl Aggregation {
         self.distinct.is_some() && matches!(self.function, Function::Other(Aggregate::GroupConcat(_)))
     }
 
+    /// The bitmap for its distinct values, if it counts those of a variable in a single group.
+    pub fn bitmap(&self, cx: Cx<'_>, keys: &Bits) -> Option<SeenIds> {
+        let Code::Variable(var) = self.argument.as_ref()?.code else { return None };
+        let is_one_count = keys.is_empty() && matches!(self.function, Function::Count);
+        let has_only_var = self.distinct.as_ref()?.iter().eq([var]);
+        if is_one_count && has_only_var && cx.optimizes(Optimization::Kernels) { SeenIds::new(cx, var) } else { None }
+    }
+
     /// What it aggregates in each row.
     pub async fn ids(&self, cx: Cx<'_>, batch: &Batch) -> Result<Vec<Id>> {
-        match self.partial_of(batch) {
+        if let Some(values) = self.values_in(batch) {
+            let ids = cx.number(values.iter().map(|value| value.id()))?;
+            let Some(terms) = self.terms_in(batch) else { return Ok(ids) };
+            let is_term = |row: usize| matches!(values[row], Scalar::Unknown);
+            return Ok((0..batch.len).map(|row| if is_term(row) { terms[row] } else { ids[row] }).collect());
+        }
+        match self.evaluated_in(batch) {
             Some(ids) => Ok(ids.to_vec()),
             None => self.argument.as_ref().expect("only COUNT has none").ids(cx, batch).await,
         }
@@ -499,10 +548,18 @@ impl Aggregation {
 
     /// The same as values.
     pub async fn values(&self, cx: Cx<'_>, batch: &Batch) -> Result<Vec<Scalar>> {
-        match self.partial_of(batch) {
+        if let Some(values) = self.values_in(batch) {
+            return Ok(values);
+        }
+        match self.evaluated_in(batch) {
             Some(ids) => cx.values(ids).await,
             None => self.argument.as_ref().expect("only COUNT has none").values(cx, batch).await,
         }
+    }
+
+    /// The terms that a view or a morsel has put in the place of the argument.
+    fn evaluated_in<'b>(&self, batch: &'b Batch) -> Option<&'b [Id]> {
+        self.partial_of(batch).or_else(|| self.terms_in(batch))
     }
 
     /// For MIN and MAX of a formula, the rows that no other one of their group is known to beat. Only their results then get ids.
@@ -515,8 +572,7 @@ impl Aggregation {
     ) -> Result<Option<Vec<u32>>> {
         let is_computed =
             |argument: &&Expression| argument.formula.is_some() && !matches!(argument.code, Code::Variable(_));
-        let Some(argument) = self.argument.as_ref().filter(is_computed).filter(|_| self.partial_of(batch).is_none())
-        else {
+        let (Some(argument), None) = (self.argument.as_ref().filter(is_computed), self.evaluated_in(batch)) else {
             return Ok(None);
         };
         let values = argument.known_values(cx, batch).await?;

@@ -4,8 +4,10 @@
 //! so a hash table would need every pair of predicate and object. The order by predicate has the facts of one group together, and
 //! equal objects next to one another. Each group is then finished before the next begins, and needs only a [bitmap](super::seen).
 //!
-//! It is chosen in a view with all facts, if the predicates have a full batch of facts on average.
+//! It is chosen in a view with all facts, if the predicates have a full batch of facts on average. Each predicate is a task.
 
+use super::parallel;
+use crate::Result;
 use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::data::site::Site;
@@ -47,11 +49,14 @@ impl<'a> ByPredicate<'a> {
     /// The groups. `needed` are the variables that they read.
     pub fn run(self, cx: Cx<'a>, needed: Bits) -> Rows<'a> {
         let ByPredicate { group, step, triple, var, predicates } = self;
-        Box::pin(try_fn_stream(move |out| async move {
-            for predicate in cx.ids.number(predicates)? {
+        let groups_of = move |predicate| -> Result<Rows<'a>> {
+            let predicate = cx.ids.number([predicate])?[0];
+            let (cx, needed) = (cx.for_leaf(), needed.clone());
+            Ok(Box::pin(try_fn_stream(move |out| async move {
+                let cx = &cx;
                 let key = Batch::of(1).with(var, vec![predicate]);
                 let mut facts = cx.measure(step.number, triple.scan_predicate(cx, key, &needed));
-                let Some(first) = facts.try_next().await? else { continue };
+                let Some(first) = facts.try_next().await? else { return Ok(()) };
 
                 let facts = stream::iter([Ok(first)]).chain(facts).boxed();
                 let mut groups = group.run_by(cx, group.keys.without(var), facts, Batch::of(1));
@@ -59,8 +64,9 @@ impl<'a> ByPredicate<'a> {
                     let column = vec![predicate; batch.len];
                     out.emit(batch.with(var, column)).await;
                 }
-            }
-            Ok(())
-        }))
+                Ok(())
+            })))
+        };
+        parallel::chain(cx, stream::iter(predicates).map(groups_of).boxed())
     }
 }

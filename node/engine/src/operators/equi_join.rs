@@ -78,13 +78,13 @@ impl<'a> EquiJoin<'a> {
                         .boxed()
                 };
                 let key = TableKey { origin: Origin::Equality(build.number, steps.clone()), on, vars: vars.clone() };
-                let table = match cx.state.kept.table_state(&key) {
+                let table = match cx.table_state(&key) {
                     TableState::Unavailable => None,
                     _ => HashTable::get(cx, &key, true, || Ok(side())).await?,
                 };
                 let mut pairs = match table {
                     Some(table) => table.join(cx, part, needed.clone()),
-                    None => join_with(cx, side(), Table::new(part, &key.on), needed.clone()),
+                    None => join_with(cx, side(), Table::new(cx, part, &key.on), needed.clone()),
                 };
                 while let Some(batch) = pairs.try_next().await? {
                     out.emit(batch).await;

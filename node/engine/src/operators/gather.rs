@@ -8,13 +8,12 @@
 //! whatever reads the join.
 
 use crate::context::Cx;
-use crate::context::kept::Gathering;
 use crate::context::table::Table;
+use crate::limits::lock;
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::ids::Id;
 use async_fn_stream::try_fn_stream;
 use futures::{StreamExt, TryStreamExt};
-use std::sync::atomic::Ordering::Relaxed;
 
 /// Batches grow to a row for so many bytes of the query's memory: a million rows by default. A step that gets a gathered batch may
 /// unite twice its rows, beyond that.
@@ -27,14 +26,14 @@ const GROWTH: usize = 4;
 /// Notes that a pattern has had so many keys, and still has no adjacency lists.
 pub fn note_refusal(cx: Cx<'_>, keys: usize) {
     if keys >= cx.full_rows() / 2 {
-        cx.state.kept.gathering.is_on.store(true, Relaxed);
+        cx.experience().begin_gathering();
     }
 }
 
 /// Notes that the query's terms come from so many rows of its first step. Those of one batch should stay within `bytes_max`.
 pub fn note_terms(cx: Cx<'_>, rows: usize, bytes_max: usize) {
     if rows > 0 {
-        cx.state.kept.gathering.rows_max.store(bytes_max / cx.ids.bytes().div_ceil(rows).max(1), Relaxed);
+        *lock(&cx.state.kept.gathered_rows_max) = Some(bytes_max / cx.ids.bytes().div_ceil(rows).max(1));
     }
 }
 
@@ -76,14 +75,22 @@ fn can_hold(cx: Cx<'_>, rows: usize, columns: usize) -> bool {
     cx.resources.memory.can_spare(rows * (columns * size_of::<Id>() + Table::ROW_BYTES))
 }
 
-/// The size of a step's next batch, given the rows of its input and of its earlier batches.
-fn wanted_rows(cx: Cx<'_>, input_rows: usize, returned: usize) -> usize {
-    let Gathering { is_on, rows_max } = &cx.state.kept.gathering;
-    if !is_on.load(Relaxed) {
+/// The rows to which a batch is gathered after so many earlier ones. Zero unless the task gathers.
+pub fn gathered_rows(cx: Cx<'_>, returned: usize) -> usize {
+    if !cx.experience().gathers() {
         return 0;
     }
-    let grown = if cx.setup.reads_all { usize::MAX } else { GROWTH * returned };
-    let wanted = grown.min(rows_max.load(Relaxed)).min(cx.resources.memory.max / MEMORY_BYTES_PER_ROW);
+    let grown = if cx.setup.reads_all { usize::MAX } else { GROWTH * returned.max(1) };
+    let by_terms = lock(&cx.state.kept.gathered_rows_max).unwrap_or(usize::MAX);
+    grown.min(by_terms).min(cx.resources.memory.max / MEMORY_BYTES_PER_ROW).clamp(1, ROWS_MAX)
+}
+
+/// The size of a step's next batch, given the rows of its input and of its earlier batches.
+fn wanted_rows(cx: Cx<'_>, input_rows: usize, returned: usize) -> usize {
+    let wanted = gathered_rows(cx, returned);
+    if wanted == 0 {
+        return 0;
+    }
     // Most steps return about as many rows as they get. If they end before the next step begins, their memory is free for that.
     let wanted = if is_gathered(cx, input_rows) { wanted.max(2 * input_rows) } else { wanted };
     wanted.min(ROWS_MAX)

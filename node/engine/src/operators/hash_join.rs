@@ -24,17 +24,23 @@ impl HashTable {
         is_optional: bool,
         rows: impl FnOnce() -> Result<Rows<'a>>,
     ) -> Result<Option<Arc<HashTable>>> {
-        if let Some((_, Some(table))) = lock(&cx.state.kept.tables).get(key) {
-            return Ok(Some(table.clone()));
-        }
-        let rows = rows()?;
-        let built = build(cx, key, rows, is_optional).await?.map(Arc::new);
-        // Of two threads that have built it, both use the first table.
-        let mut tables = lock(&cx.state.kept.tables);
-        let (state, table) = tables.entry(key.clone()).or_default();
-        *table = table.take().or(built);
-        *state = if table.is_some() { TableState::Built } else { TableState::Unavailable };
-        Ok(table.clone())
+        let place = lock(&cx.state.kept.tables).entry(key.clone()).or_default().clone();
+        let known = lock(&place).clone();
+        let building = cx.for_all_tasks(async { Ok(build(cx, key, rows()?, is_optional).await?.map(Arc::new)) });
+        let table = match known {
+            Some(table) => table,
+            // The other threads wait, instead of building the same table.
+            None if cx.may_have_other_threads() => match &mut *lock(&place) {
+                Some(table) => table.clone(),
+                none => none.insert(cx.without_pauses(building)?).clone(),
+            },
+            None => {
+                let built = building.await?;
+                lock(&place).get_or_insert(built).clone()
+            }
+        };
+        cx.experience().set_table_state(key, if table.is_some() { TableState::Built } else { TableState::Unavailable });
+        Ok(table)
     }
 
     pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
@@ -65,7 +71,7 @@ async fn build(cx: Cx<'_>, key: &TableKey, mut rows: Rows<'_>, is_optional: bool
     }
     let table = |part: Batch| {
         let on = &key.on & &part.vars();
-        Table::new(part, &on)
+        Table::new(cx, part, &on)
     };
     Ok(Some(HashTable { tables: all.split(&key.on).into_iter().map(table).collect(), _held: held }))
 }

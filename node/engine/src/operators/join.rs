@@ -6,35 +6,29 @@
 //! first ones have shown how many rows each step returns. The join holds a stack with one frame, and so a few batches, for each step.
 
 use super::fragment::Star;
-use super::gather::{gather, in_parts, is_gathered, note_terms};
-use super::nested::{correlate, part};
+use super::gather::{gather, is_gathered, note_terms};
+use super::parallel::division::{Division, Morsel, Portion, Supply};
 use super::semi_join::semi_join;
 use super::sets::{Remedy, Seen, TESTED_FANOUT, Watched};
-use super::{EquiJoin, provided, traversal};
+use super::{EquiJoin, traversal};
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
-use crate::context::release::Stretches;
-use crate::context::slices::Slices;
+use crate::context::Cx;
+use crate::context::release::{Releaser, Stretches};
 use crate::context::streams::coalesce;
-use crate::context::{Cx, HeldBatch};
-use crate::plan::{Action, Consumer, Join, Place, Step};
-use crate::rows::batch::{Batch, Rows, Var, later};
+use crate::context::task::HeldBatch;
+use crate::plan::{Action, Consumer, Join, Place};
+use crate::rows::batch::{Batch, Rows};
 use crate::rows::bits::Bits;
 use crate::rows::ids::UNBOUND;
-use crate::rows::slot::Slot;
-use crate::rows::values::is_equal_only_to_itself;
 use async_fn_stream::try_fn_stream;
-use beam_wire::TermId;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
-use oxrdf::Term;
 use std::future::ready;
 
 /// A row of very many columns counts as one more row of work for so many bytes.
 const WIDE_ROW_BYTES: usize = 256;
-/// A batch with this fraction of the full rows is worth handing to another thread.
-const MORSEL_DIVISOR: usize = 4;
-/// A row whose texts are read takes as long as so many rows of ids.
-const SLOW_ROW_WEIGHT: usize = 16;
+/// A scan is divided if this fraction of its expected rows would be. Otherwise its batches may still be.
+const SCAN_DIVISOR: usize = 2;
 
 /// A step at work on one batch.
 struct Frame<'a> {
@@ -50,6 +44,8 @@ struct Frame<'a> {
     is_sole: bool,
     /// None unless its ids are released on the way. `rows` is then the current stretch.
     scan: Option<LongScan<'a>>,
+    /// None unless its rows are [divided](super::parallel::division). `rows` is then empty.
+    supply: Option<Supply<'a>>,
     /// None unless there is a better way for a step that multiplies rows.
     watched: Option<Watched>,
     /// The memory of its input.
@@ -59,8 +55,12 @@ struct Frame<'a> {
 impl<'a> Frame<'a> {
     /// Rows that are no step's.
     fn of(rows: Rows<'a>, pending: Bits) -> Frame<'a> {
-        let (parts, input, scan, watched, _held) = Default::default();
-        Frame { rows, parts, pending, input, returned: 0, is_sole: false, scan, watched, _held }
+        let (parts, input, scan, supply, watched, _held) = Default::default();
+        Frame { rows, parts, pending, input, returned: 0, is_sole: false, scan, supply, watched, _held }
+    }
+
+    fn of_supply(supply: Supply<'a>, pending: Bits) -> Frame<'a> {
+        Frame { supply: Some(supply), ..Frame::of(stream::empty().boxed(), pending) }
     }
 }
 
@@ -71,6 +71,14 @@ struct LongScan<'a> {
     number: usize,
     /// The rows that it had returned at the last release.
     released: usize,
+}
+
+/// What holds for all steps of one run of a join.
+#[derive(Clone, Copy)]
+struct Run<'r, 'a> {
+    needed: &'r Bits,
+    consumer: &'a Consumer,
+    division: &'r Division<'a>,
 }
 
 /// What a step was given.
@@ -84,51 +92,27 @@ struct Input {
 #[derive(Clone, Copy, PartialEq)]
 pub enum Routing {
     Whole,
-    /// Large batches are returned before their further steps, for [other threads](super::parallel).
-    Dividing,
-    /// The further steps of such a batch.
-    Morsel,
+    /// Many rows are returned as [morsels](super::parallel), before their further steps and a stage of this weight.
+    Dividing {
+        stage_weight: usize,
+    },
     /// The steps of one side of an [`EquiJoin`].
     Side,
     /// The first steps of a [semi-join](super::semi_join).
     Probe,
 }
 
-/// Whether a join hands its large batches to other threads. These would not see each other's rows, so a set first tries by itself
-/// whether many rows are [repeated](super::sets).
-#[derive(Clone, Copy)]
-enum Division {
-    Never,
-    Untried,
-    /// A large batch was found with so many frames, and runs here.
-    OnTrial(usize),
-    Always,
-}
-
-impl Division {
-    /// Whether a large batch is handed on, if it is found with so many frames.
-    fn divides(&mut self, depth: usize, seen: Option<&Seen>) -> bool {
-        *self = match *self {
-            Division::Untried => Division::OnTrial(depth),
-            Division::OnTrial(_) if seen.is_some_and(|seen| seen.has_paid) => Division::Never,
-            Division::OnTrial(began) if depth <= began => Division::Always,
-            same => same,
-        };
-        matches!(self, Division::Always)
-    }
-}
-
+/// What a join returns.
 pub enum Routed {
-    /// A batch, and the steps that it still needs.
-    Rows(Batch, Bits),
+    /// Rows that need no further step.
+    Rows(Batch),
+    Morsel(Morsel),
     /// All rows so far must be consumed before the join goes on, because it measures or releases their ids.
     Barrier,
 }
 
 fn finished(routed: BoxStream<'_, Result<Routed>>) -> Rows<'_> {
-    routed
-        .try_filter_map(|routed| ready(Ok(if let Routed::Rows(batch, _) = routed { Some(batch) } else { None })))
-        .boxed()
+    routed.try_filter_map(|routed| ready(Ok(if let Routed::Rows(batch) = routed { Some(batch) } else { None }))).boxed()
 }
 
 impl Join {
@@ -171,28 +155,17 @@ impl Join {
                 _ => &self.consumer,
             };
             let is_set = self.is_set && !matches!(routing, Routing::Side | Routing::Probe);
-            let mut seen = is_set.then(|| Seen::new(cx));
-            let mut division = match routing {
-                Routing::Dividing if is_set && self.steps.iter().filter(|step| !step.is_expression()).count() > 1 => {
-                    Division::Untried
-                }
-                Routing::Dividing => Division::Always,
-                _ => Division::Never,
-            };
+            let mut seen = is_set.then(|| Seen::new(cx, self.id));
+            let mut division = Division::of(self, routing);
 
             while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
                 if let Some(batch) = frame.parts.pop() {
                     let bound = batch.vars();
                     let pending = self.without_idle(self.unspent(&frame.pending, &bound), &bound, &needed);
-                    let is_large =
-                        batch.len > 1 && batch.len * self.row_weight(&pending) >= cx.full_rows() / MORSEL_DIVISOR;
                     if pending.is_empty() {
-                        out.emit(Routed::Rows(batch.keep(&needed), pending)).await;
-                    } else if is_large && division.divides(depth, seen.as_ref()) {
-                        let mut morsels = self.morsels(cx, batch, &pending);
-                        while let Some(morsel) = morsels.try_next().await? {
-                            out.emit(Routed::Rows(morsel, pending.clone())).await;
-                        }
+                        out.emit(Routed::Rows(batch.keep(&needed))).await;
+                    } else if frame.supply.is_none() && division.divides(cx, batch.len, &bound, &pending) {
+                        stack.push(Frame::of_supply(Supply::of_batch(batch), pending));
                     } else {
                         let batch = self.without_losers(cx, batch, &pending, consumer).await?;
                         let mut batch = batch.keep(&(&needed | &self.mentioned_by(&pending)));
@@ -202,14 +175,39 @@ impl Join {
                             batch = seen.unseen(&pending, &batch)?;
                         }
                         if batch.len > 0 {
-                            stack.push(self.advance(cx, batch, &pending, &needed, consumer, seen.as_mut()).await?);
+                            let run = Run { needed: &needed, consumer, division: &division };
+                            stack.push(self.advance(cx, batch, &pending, run, seen.as_mut()).await?);
+                        }
+                    }
+                    continue;
+                }
+                if let Some(supply) = frame.supply.as_mut().filter(|supply| supply.rows() > 0) {
+                    if let Some(releaser) = &mut supply.releaser {
+                        note_terms(cx, frame.returned, releaser.bytes_max());
+                        if releaser.is_due() {
+                            out.emit(Routed::Barrier).await;
+                            seen.iter_mut().try_for_each(Seen::forget)?;
+                            releaser.release()?;
+                            frame.returned = 0;
+                        }
+                    }
+                    match division.next(cx, depth, supply, &frame.pending) {
+                        Portion::Task(morsel) => {
+                            frame.returned += morsel.rows();
+                            out.emit(Routed::Morsel(morsel)).await;
+                        }
+                        Portion::Own(morsel) => {
+                            frame.returned += morsel.rows();
+                            let batch = morsel.read(cx, self).await?;
+                            cx.work(batch.len).await;
+                            frame.parts = self.parts_of(batch, &frame.pending);
                         }
                     }
                     continue;
                 }
                 if let Some(scan) = &frame.scan {
                     // The size of computed texts is known only when their morsels have run.
-                    if routing == Routing::Dividing && self.computes_texts() {
+                    if matches!(routing, Routing::Dividing { .. }) && self.computes_texts() {
                         out.emit(Routed::Barrier).await;
                     }
                     note_terms(cx, frame.returned - scan.released, scan.stretches.bytes_max());
@@ -225,14 +223,15 @@ impl Join {
                         continue;
                     }
                     if let Some(input) = &frame.input {
-                        self.observe(input.step, &input.bound, input.rows, frame.returned);
+                        self.observe(cx, input.step, &input.bound, input.rows, frame.returned);
                     }
                     stack.pop();
                     continue;
                 };
                 if let Some(seen) = &mut seen
                     && let Some(watched) = frame.watched.take_if(|watched| watched.is_exceeded_by(listed))
-                    && let Some(better) = Box::pin(self.remedy(cx, watched, &needed, consumer, seen)).await?
+                    && let run = (Run { needed: &needed, consumer, division: &division })
+                    && let Some(better) = Box::pin(self.remedy(cx, watched, run, seen)).await?
                 {
                     *frame = better;
                     continue;
@@ -241,23 +240,20 @@ impl Join {
                 debug_assert!(batch.is_well_formed());
                 frame.returned += batch.len;
                 cx.work(batch.len + batch.columns.len() + batch.bytes() / WIDE_ROW_BYTES).await;
-                // Expressions keep the order of rows.
-                if frame.pending.iter().all(|i| self.steps[i].is_expression()) {
-                    frame.parts.push(batch);
-                } else {
-                    frame.parts = batch.split(&self.mentioned_by(&frame.pending));
-                }
+                frame.parts = self.parts_of(batch, &frame.pending);
             }
             Ok(())
         });
         rows.boxed()
     }
 
-    /// A large batch in parts for other threads.
-    fn morsels<'a>(&self, cx: Cx<'_>, batch: Batch, pending: &Bits) -> Rows<'a> {
-        let rows_max =
-            if is_gathered(cx, batch.len) { batch.len } else { 2 * cx.full_rows() / self.row_weight(pending) };
-        batch.into_rows_of(rows_max.max(1))
+    /// A batch in parts that bind the same variables of the pending steps. None is empty.
+    fn parts_of(&self, batch: Batch, pending: &Bits) -> Vec<Batch> {
+        // Expressions keep the order of rows.
+        if batch.len > 0 && pending.iter().all(|i| self.steps[i].is_expression()) {
+            return vec![batch];
+        }
+        batch.split(&self.mentioned_by(pending))
     }
 
     /// What replaces a step that has multiplied its rows; none if it had better go on.
@@ -265,18 +261,17 @@ impl Join {
         &'a self,
         cx: Cx<'a>,
         Watched { batch, pending, remedy, .. }: Watched,
-        needed: &Bits,
-        consumer: &'a Consumer,
-        seen: &mut Seen,
+        run: Run<'_, 'a>,
+        seen: &mut Seen<'_>,
     ) -> Result<Option<Frame<'a>>> {
         if let Remedy::SemiJoin { first, others } = remedy {
-            return self.test(cx, batch, [first, others], &pending, needed, seen).map(Some);
+            return self.test(cx, batch, [first, others], &pending, run.needed, seen).map(Some);
         }
         let distinct = seen.unseen(&pending, &batch)?;
         if 2 * distinct.len > batch.len {
             return Ok(None);
         }
-        self.advance(cx, distinct, &pending, needed, consumer, Some(seen)).await.map(Some)
+        self.advance(cx, distinct, &pending, run, Some(seen)).await.map(Some)
     }
 
     /// Begins a semi-join of a batch with some pending steps.
@@ -287,7 +282,7 @@ impl Join {
         steps: [Bits; 2],
         pending: &Bits,
         needed: &Bits,
-        seen: &mut Seen,
+        seen: &mut Seen<'_>,
     ) -> Result<Frame<'a>> {
         let bound = batch.vars();
         let may_repeat = self.has_lost_variable(pending, &bound) && !seen.drops_at(pending, &bound);
@@ -306,12 +301,6 @@ impl Join {
 
     fn computes_texts(&self) -> bool {
         self.steps.iter().any(|step| matches!(&step.action, Action::Bind(_, expression) if expression.is_slow()))
-    }
-
-    /// As how many rows one counts, for the work of some steps.
-    pub(super) fn row_weight(&self, steps: &Bits) -> usize {
-        let is_slow = |i: usize| self.steps[i].expression().is_some_and(|expression| expression.is_slow());
-        if steps.iter().any(is_slow) { SLOW_ROW_WEIGHT } else { 1 }
     }
 
     /// Drops the rows that cannot be among the first ones of ORDER BY with LIMIT, whatever the pending steps add to them.
@@ -334,16 +323,15 @@ impl Join {
         cx: Cx<'a>,
         batch: Batch,
         pending: &Bits,
-        needed: &Bits,
-        consumer: &'a Consumer,
-        seen: Option<&mut Seen>,
+        Run { needed, consumer, division }: Run<'_, 'a>,
+        seen: Option<&mut Seen<'_>>,
     ) -> Result<Frame<'a>> {
         let bound = batch.vars();
         let len = batch.len;
         let held = cx.hold_batch(&batch)?;
         let chosen = self.choose(cx, pending, &bound, len as f64);
         assert!(pending.contains(chosen), "step {chosen} has run already");
-        cx.work(cx.state.effort.renew()).await;
+        cx.work(cx.task.effort.renew()).await;
 
         let step = &self.steps[chosen];
         let place = Place { join: self, chosen, pending, bound: &bound, rows: len as f64, needed, consumer };
@@ -379,6 +367,15 @@ impl Join {
         let is_sole = batch.is_sole && equi_join.is_none() && step.is_expression();
         // No other row is under way then, and this one has no ids.
         let may_release = self.releases && batch.is_sole && batch.is_unit() && !is_prefetched && watched.is_none();
+        let is_plain_scan = batch.is_unit() && equi_join.is_none() && star.is_none() && watched.is_none();
+        if let Some(triple) = step.triple().filter(|_| is_plain_scan && division.is_on(cx))
+            && division.divides(cx, triple.facts(cx) as usize / SCAN_DIVISOR, &step.binds, &pending)
+            && let Some((vars, extents)) = Box::pin(triple.extents(cx, &needed)).await?
+        {
+            let releaser = may_release.then(|| Releaser::start(cx));
+            return Ok(Frame::of_supply(Supply::of_scan(chosen, vars, extents, releaser), pending));
+        }
+
         let mut scan = None;
         let mut first_stretch = |whole| {
             let long = scan.insert(LongScan { stretches: Stretches::of(cx, whole), number, released: 0 });
@@ -410,7 +407,7 @@ impl Join {
     }
 
     /// Whether one of some steps gains from gathered batches.
-    fn has_step_for_gathered(&self, steps: &Bits) -> bool {
+    pub(super) fn has_step_for_gathered(&self, steps: &Bits) -> bool {
         steps.iter().any(|i| self.steps[i].takes_gathered())
     }
 
@@ -433,84 +430,4 @@ fn narrowed<'a>(cx: Cx<'a>, rows: Rows<'a>) -> Rows<'a> {
         return rows;
     }
     rows.map_ok(|batch| batch.into_rows_of(cx.setup.batch_rows)).try_flatten().boxed()
-}
-
-impl Step {
-    fn takes_gathered(&self) -> bool {
-        matches!(self.action, Action::Triple(_) | Action::Correlated { .. })
-    }
-
-    /// As [`Step::run`] for a batch that may have been gathered. It returns usual batches.
-    fn run_gathered<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
-        if !is_gathered(cx, batch.len) {
-            self.run(cx, batch, needed)
-        } else if self.takes_gathered() {
-            self.run(cx, batch, needed).map_ok(|batch| batch.into_rows_of(cx.full_rows())).try_flatten().boxed()
-        } else {
-            in_parts(cx, batch, move |part| self.run(cx, part, needed.clone()))
-        }
-    }
-
-    /// Each variable that it mentions is bound in all rows of the batch, or has no column.
-    pub fn run<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
-        let on = &batch.vars() & &self.mentions;
-        match &self.action {
-            Action::Triple(triple) => triple.join(cx, batch, needed),
-            Action::Path(path) => provided::join(cx, path, batch, &on, needed),
-            Action::Provider(rows) => provided::join(cx, &**rows, batch, &on, needed),
-            Action::Union(branches) => {
-                let run = move |i: usize| branches[i].run(cx, batch.clone(), &needed);
-                stream::iter(0..branches.len()).flat_map(run).boxed()
-            }
-            Action::Subquery(subquery) => later(subquery.join(cx, self, batch, needed)),
-            Action::Correlated { pattern, tag, mode } => correlate(cx, batch, &on, pattern, *tag, *mode, needed),
-            Action::Part { join, tag } => part(cx, batch, join, *tag, needed),
-            Action::Filter(condition) => stream::once(condition.filter(cx, batch)).boxed(),
-            Action::Bind(var, expression) => stream::once(expression.bind(cx, batch, *var)).boxed(),
-            Action::Copy { from, to } => stream::iter([copy(cx, batch, *from, *to)]).boxed(),
-            Action::Unpack { term, parts } if parts.iter().all(|part| part.is_given(&on)) => {
-                stream::iter([pack(cx, batch, *term, parts)]).boxed()
-            }
-            Action::Unpack { term, parts } => stream::once(unpack(cx, batch, *term, parts)).boxed(),
-        }
-    }
-}
-
-/// Binds a variable to another, where that has a term which no other one is equal to.
-fn copy(cx: Cx<'_>, batch: Batch, from: Var, to: Var) -> Result<Batch> {
-    let ids = batch.column(from);
-    let copied = |(id, term): (&_, TermId)| if is_equal_only_to_itself(&term) { *id } else { UNBOUND };
-    let copies = ids.iter().zip(cx.ids.term_ids(&ids)?).map(copied).collect();
-    Ok(batch.with(to, copies))
-}
-
-/// Binds a triple term from its parts.
-fn pack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
-    let [s, p, o] = parts.map(|part| part.column(&batch));
-    let id =
-        |row: usize| Ok(TermId::of_triple([cx.ids.term_id(s[row])?, cx.ids.term_id(p[row])?, cx.ids.term_id(o[row])?]));
-    let terms: Vec<TermId> = (0..batch.len).map(id).collect::<Result<_>>()?;
-    Ok(batch.bind(term, cx.ids.number(terms)?))
-}
-
-/// Binds the parts of a triple term.
-async fn unpack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
-    let batch = cx.filter_by_kind(batch, term, TermId::is_triple)?;
-    let mut unpacked = Batch::default();
-    let mut slices = Slices::new(&batch, Bits::from_iter([term]));
-    while let Some((rows, terms)) = slices.next(cx).await? {
-        let mut columns = [const { Vec::new() }; 3];
-        for row in rows.clone() {
-            let Term::Triple(triple) = terms.term(batch.cell(term, row))? else {
-                return Err(crate::QueryError::term_missing());
-            };
-            for (column, part) in
-                columns.iter_mut().zip([triple.subject.into(), triple.predicate.into(), triple.object])
-            {
-                column.push(cx.ids.add(part)?);
-            }
-        }
-        unpacked.append(Slot::bind_all(batch.slice(rows), parts.iter().copied().zip(columns)));
-    }
-    Ok(unpacked)
 }

@@ -11,16 +11,17 @@ mod distinct;
 mod equi_join;
 pub mod fragment;
 mod gather;
-mod group;
+pub mod group;
 mod hash_join;
 pub mod inference;
 mod join;
 mod nested;
 mod ordered;
-mod parallel;
+pub mod parallel;
 mod path;
 pub mod provided;
 mod ranks;
+mod reduce;
 pub mod search;
 mod seen;
 mod semi_join;
@@ -28,6 +29,7 @@ pub mod service;
 pub mod sets;
 mod sort;
 pub mod spatial;
+mod step;
 mod subquery;
 pub mod templates;
 pub mod traversal;
@@ -39,6 +41,7 @@ pub use equi_join::EquiJoin;
 pub use join::Routing;
 pub use nested::join_with;
 pub use ordered::is_chosen as is_ordered_scan;
+pub use reduce::keys_repeat;
 
 use crate::context::Cx;
 use crate::plan::nearest::Nearest;
@@ -48,6 +51,8 @@ use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
 use by_predicate::ByPredicate;
 use futures::TryStreamExt;
+use parallel::{Ids, Output, Outputs, Stage, Unchanged};
+use reduce::Reduction;
 
 /// An order that does not depend on how the rows were found.
 static BY_TERMS: Sort = Sort::by_terms();
@@ -55,7 +60,7 @@ static BY_TERMS: Sort = Sort::by_terms();
 impl Node {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
         match self {
-            Node::Join(join) => parallel::run(cx, join, bindings, needed, |rows| rows),
+            Node::Join(join) => parallel::run_join(cx, join, bindings, needed, Unchanged, |rows| rows),
             Node::Modified { number, input, modifier: Modifier::Partitioned(select) } => {
                 select.run(cx, *number, input, bindings, needed)
             }
@@ -79,40 +84,56 @@ impl Node {
                     return cx.measure(*number, by_predicate.run(cx, below));
                 }
                 let consume = |rows| modifier.run(cx, rows, &bindings, below.clone());
-                cx.measure(*number, input.run_for(cx, modifier, bindings.clone(), &below, consume))
+                let rows = match Reduction::of(cx, modifier) {
+                    Some(stage) => input.run_for(cx, modifier, bindings.clone(), &below, stage, consume),
+                    None => input.run_for(cx, modifier, bindings.clone(), &below, Unchanged, consume),
+                };
+                cx.measure(*number, rows)
             }
         }
     }
 
-    /// Hands `consume` its rows, or enough of them for a modifier.
-    pub fn run_for<'a>(
+    /// As [`Node::run_into`], for its rows or enough of them for a modifier.
+    pub fn run_for<'a, S: Stage<Output = Batch> + 'a>(
         &'a self,
         cx: Cx<'a>,
         modifier: &'a Modifier,
         bindings: Batch,
         needed: &Bits,
+        stage: S,
         consume: impl FnOnce(Rows<'a>) -> Rows<'a>,
     ) -> Rows<'a> {
         if bindings.is_unit()
             && let Some(rows) =
                 ordered::scan(cx, self, modifier, needed).or_else(|| Nearest::scan(cx, self, modifier, needed))
         {
-            return consume(rows);
+            return consume(stage.run_here(cx, rows));
         }
-        self.run_into(cx, bindings, needed, consume)
+        self.run_into(cx, bindings, needed, stage, consume)
     }
 
-    /// Hands `consume` all its rows. Other threads may go on with them while that works.
-    pub fn run_into<'a>(
+    /// Hands `consume` what a stage makes of all its rows. Other threads may go on with them while that works.
+    pub fn run_into<'a, S: Stage + 'a, U: Output>(
         &'a self,
         cx: Cx<'a>,
         bindings: Batch,
         needed: &Bits,
-        consume: impl FnOnce(Rows<'a>) -> Rows<'a>,
-    ) -> Rows<'a> {
+        stage: S,
+        consume: impl FnOnce(Outputs<'a, S::Output>) -> Outputs<'a, U>,
+    ) -> Outputs<'a, U> {
         match self {
-            Node::Join(join) => parallel::run(cx, join, bindings, needed, consume),
-            Node::Modified { .. } => consume(self.run(cx, bindings, needed)),
+            Node::Join(join) => parallel::run_join(cx, join, bindings, needed, stage, consume),
+            Node::Modified { .. } => {
+                parallel::run_stage(cx, self.run(cx, bindings, needed), self.ids(), stage, consume)
+            }
+        }
+    }
+
+    fn ids(&self) -> Ids {
+        match self {
+            Node::Join(join) if join.releases => Ids::Released,
+            Node::Join(_) => Ids::Kept,
+            Node::Modified { input, .. } => input.ids(),
         }
     }
 }

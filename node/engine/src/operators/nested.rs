@@ -26,7 +26,7 @@ pub fn join_with<'a>(cx: Cx<'a>, mut rows: Rows<'a>, table: Table, needed: Bits)
         while let Some(batch) = rows.try_next().await? {
             for part in batch.split(table.on()) {
                 let on = table.on() & &part.vars();
-                let by_fewer = (on != *table.on()).then(|| Table::new(table.rows.clone(), &on));
+                let by_fewer = (on != *table.on()).then(|| Table::new(cx, table.rows.clone(), &on));
                 cx.work(part.len / 4 + by_fewer.as_ref().map_or(0, |table| table.rows.len)).await;
                 for joined in by_fewer.as_ref().unwrap_or(&table).join(cx, &part, &needed) {
                     out.emit(joined).await;
@@ -49,9 +49,9 @@ pub fn correlate<'a>(
 ) -> Rows<'a> {
     let table = if pattern.is_volatile {
         let numbers = (0..batch.len as u32).collect();
-        Table::new(batch.with(tag, numbers), &on.with(tag))
+        Table::new(cx, batch.with(tag, numbers), &on.with(tag))
     } else {
-        Table::new(batch, on)
+        Table::new(cx, batch, on)
     };
     let keys = table.keys().keep(on);
     Box::pin(try_fn_stream(move |out| async move {

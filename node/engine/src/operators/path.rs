@@ -6,7 +6,8 @@
 //! fewer origins again, without returning the levels that it has returned before.
 
 use super::distinct::first_rows;
-use super::provided;
+use super::parallel::division::trial_rows;
+use super::{parallel, provided};
 use crate::context::Cx;
 use crate::context::table::Table;
 use crate::limits::memory::Held;
@@ -32,6 +33,10 @@ const MEMORY_PER_PAIR: usize = 512;
 const PARTS: usize = 4;
 /// The pairs of several origins may take this fraction of the query's memory.
 const SHARED_ONE_IN: usize = 4;
+/// The origins that are walked before any morsel are this fraction of the rows in the trial of a join.
+const TRIAL_ONE_IN: usize = 4;
+/// The origins of a morsel are at most this fraction of a full batch.
+const MORSEL_ONE_IN: usize = 8;
 
 impl RowProvider for Path {
     fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
@@ -54,36 +59,106 @@ impl RowProvider for Path {
             let has_constant = self.ends.iter().any(|end| end.var().is_none()) || self.witnesses.meets(&keys.vars());
             let is_checked = self.may_be_empty && given[from] && !has_constant;
             let candidates = self.origins(cx, keys, given[from].then_some(from));
-            let mut all_origins = first_rows(cx, candidates, self.carried(), self.carried());
-            let pairs_wanted = PAIRS.min(cx.resources.memory.max.div_ceil(MEMORY_PER_PAIR));
-            let mut together = WALKS_GROWTH;
-            while let Some(origins) = all_origins.try_next().await? {
-                let mut next = 0;
-                while next < origins.len {
-                    let some = origins.slice(next..origins.len.min(next + together));
-                    next += some.len;
-                    let walks = some.len;
-                    let mut found = 1;
-                    let mut pairs =
-                        if is_checked { self.walk_from_nodes(cx, some, from) } else { self.walk(cx, some, from) };
-                    while let Some(batch) = pairs.try_next().await? {
-                        found += batch.len;
-                        let ends = [(from, self.origin), (1 - from, self.node)];
-                        let ends = ends.map(|(end, var)| (self.ends[end], batch.column(var).into_owned()));
-                        let bound = Slot::bind_all(batch.keep(&self.carried().without(self.origin)), ends);
-                        if bound.len > 0 {
-                            out.emit(bound).await;
-                        }
-                    }
-                    together = (walks * pairs_wanted / found).clamp(1, WALKS_GROWTH * together).min(PAIRS);
-                }
+            let origins = first_rows(cx, candidates, self.carried(), self.carried());
+            let mut pairs = self.pairs(cx, origins, Start { from, is_checked });
+            while let Some(batch) = pairs.try_next().await? {
+                out.emit(batch).await;
             }
             Ok(())
         }))
     }
 }
 
+/// Where walks begin.
+#[derive(Clone, Copy)]
+struct Start {
+    /// The end of the path.
+    from: usize,
+    /// An origin is connected with itself only if it is a node of the graph.
+    is_checked: bool,
+}
+
+/// How many origins are walked together. That follows from the pairs which the last ones had.
+#[derive(Clone, Copy)]
+struct Together(usize);
+
 impl Path {
+    /// The pairs of all origins. Once the first walks have shown how many pairs an origin has, the others become morsels.
+    fn pairs<'a>(&'a self, cx: Cx<'a>, mut all_origins: Rows<'a>, start: Start) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let mut together = Together(WALKS_GROWTH);
+            let trial_origins = if cx.divides() { trial_rows(cx).div_ceil(TRIAL_ONE_IN) } else { usize::MAX };
+            let mut tried = 0;
+            let rest = loop {
+                let Some(origins) = all_origins.try_next().await? else { return Ok(()) };
+                if origins.len <= trial_origins - tried {
+                    tried += origins.len;
+                    self.walk_all(cx, origins, start, &mut together, &out).await?;
+                } else {
+                    let own = trial_origins - tried;
+                    self.walk_all(cx, origins.slice(0..own), start, &mut together, &out).await?;
+                    break origins.slice(own..origins.len);
+                }
+            };
+
+            let all_origins = stream::iter([Ok(rest)]).chain(all_origins).boxed();
+            let mut pairs = self.pairs_by_morsels(cx, all_origins, start, together);
+            while let Some(batch) = pairs.try_next().await? {
+                out.emit(batch).await;
+            }
+            Ok(())
+        }))
+    }
+
+    fn pairs_by_morsels<'a>(&'a self, cx: Cx<'a>, origins: Rows<'a>, start: Start, together: Together) -> Rows<'a> {
+        // The context goes on learning while the morsels are made, at moments that depend on the threads.
+        let after_trial = cx.for_source();
+        let origins_max = together.0.min(cx.full_rows().div_ceil(MORSEL_ONE_IN));
+        let mut morsels = 0;
+        let morsel = move |origins: Batch| -> Rows<'a> {
+            morsels += 1;
+            let cx = after_trial.for_morsel(f64::from(morsels));
+            Box::pin(try_fn_stream(move |out| async move {
+                self.walk_all(&cx, origins, start, &mut { together }, &out).await?;
+                cx.end_task();
+                Ok(())
+            }))
+        };
+        let parts = origins.map_ok(move |batch| batch.into_rows_of(origins_max)).try_flatten();
+        parallel::chain(cx, parts.map_ok(morsel).boxed())
+    }
+
+    /// Returns the pairs of some origins, which it walks a few at a time.
+    async fn walk_all(
+        &self,
+        cx: Cx<'_>,
+        origins: Batch,
+        Start { from, is_checked }: Start,
+        Together(together): &mut Together,
+        out: &TryStreamEmitter<Batch, QueryError>,
+    ) -> Result<()> {
+        let pairs_wanted = PAIRS.min(cx.resources.memory.max.div_ceil(MEMORY_PER_PAIR));
+        let mut next = 0;
+        while next < origins.len {
+            let some = origins.slice(next..origins.len.min(next + *together));
+            next += some.len;
+            let walks = some.len;
+            let mut found = 1;
+            let mut pairs = if is_checked { self.walk_from_nodes(cx, some, from) } else { self.walk(cx, some, from) };
+            while let Some(batch) = pairs.try_next().await? {
+                found += batch.len;
+                let ends = [(from, self.origin), (1 - from, self.node)];
+                let ends = ends.map(|(end, var)| (self.ends[end], batch.column(var).into_owned()));
+                let bound = Slot::bind_all(batch.keep(&self.carried().without(self.origin)), ends);
+                if bound.len > 0 {
+                    out.emit(bound).await;
+                }
+            }
+            *together = (walks * pairs_wanted / found).clamp(1, WALKS_GROWTH * *together).min(PAIRS);
+        }
+        Ok(())
+    }
+
     /// The variables that stay the same along a walk.
     fn carried(&self) -> Bits {
         self.any.graph.and_then(Slot::var).into_iter().chain([self.origin]).collect()

@@ -19,7 +19,7 @@ pub fn join<'a>(cx: Cx<'a>, provider: &'a dyn RowProvider, batch: Batch, on: &Bi
             Err(QueryError::Invalid("a pattern needs a variable that no other one binds: give the arguments of text:query, and the endpoint of SERVICE, a value in every row".into()))
         });
     }
-    let input = Table::new(batch, on);
+    let input = Table::new(cx, batch, on);
     let mut rows = provider.rows(cx, &input);
     if let Some(condition) = provider.recheck() {
         rows = rows.and_then(move |candidates| condition.filter(cx, candidates)).boxed();

@@ -97,8 +97,8 @@ struct Search<'a> {
 impl<'a> Search<'a> {
     fn new(cx: Cx<'a>, join: &'a Join, batch: Batch, first: Bits, others: Bits) -> Search<'a> {
         let on = &batch.vars() & &join.mentioned_by(&(&first | &others));
-        let input = Table::new(batch, &on);
-        let keys = Table::new(input.keys(), &(&on & &join.mentioned_by(&first)));
+        let input = Table::new(cx, batch, &on);
+        let keys = Table::new(cx, input.keys(), &(&on & &join.mentioned_by(&first)));
         let groups = keys.keys();
         let open = (0..groups.len).map(|group| keys.rows_of(group).len() as u32).collect();
         let states = vec![State::Open; keys.rows.len];

@@ -9,6 +9,7 @@
 
 use crate::Result;
 use crate::context::Cx;
+use crate::context::experience::JoinId;
 use crate::limits::memory::Held;
 use crate::plan::Place;
 use crate::rows::batch::{Batch, WEIGHT};
@@ -72,17 +73,17 @@ impl Watched {
 }
 
 /// The rows that have passed those points of a join at which repeated ones are dropped.
-pub struct Seen {
+pub struct Seen<'a> {
+    cx: Cx<'a>,
+    join: JoinId,
     /// By the pending steps and the bound variables.
     points: HashMap<(Bits, Bits), KeySet>,
     held: Held,
-    /// Whether half of the rows of some batch were repeated.
-    pub has_paid: bool,
 }
 
-impl Seen {
-    pub fn new(cx: Cx<'_>) -> Seen {
-        Seen { points: HashMap::default(), held: cx.resources.shortcuts.hold("its distinct rows"), has_paid: false }
+impl<'a> Seen<'a> {
+    pub fn new(cx: Cx<'a>, join: JoinId) -> Seen<'a> {
+        Seen { cx, join, points: HashMap::default(), held: cx.resources.shortcuts.hold("its distinct rows") }
     }
 
     pub fn drops_at(&self, pending: &Bits, bound: &Bits) -> bool {
@@ -97,7 +98,9 @@ impl Seen {
         let vars = batch.vars().without(WEIGHT);
         let unseen =
             self.points.entry((pending.clone(), vars.clone())).or_insert_with(|| KeySet::new(&vars)).unseen(batch);
-        self.has_paid |= 2 * unseen.len <= batch.len;
+        if 2 * unseen.len <= batch.len {
+            self.cx.experience().note_repeats(self.join);
+        }
 
         let bytes = self.points.values().map(KeySet::bytes).sum::<usize>();
         if self.held.memory().can_spare(bytes) {

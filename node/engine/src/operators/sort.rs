@@ -5,6 +5,7 @@
 //! grown large. When it runs short of memory, it writes sorted runs to [files](crate::limits::spill), and merges them.
 //! A merge holds the texts of a few rows of each run, so many runs of long texts are merged in several passes.
 
+use super::parallel::buckets;
 use super::ranks::{By, RUN_ROWS_MIN, SORTED_TERMS, ranks};
 use crate::Result;
 use crate::context::Cx;
@@ -163,7 +164,7 @@ impl Sort {
             let tied: Vec<u32> = ties.iter().flat_map(|tie| &order[tie.clone()]).copied().collect();
             let wanted = if let [only] = &ties[..] { limit - only.start } else { usize::MAX };
             let ranks = ranks(cx, &rows.gather_only(&tied, &Bits::from_iter([var])), var, by, wanted).await?;
-            ties = refine(&mut order, ties, &ranks, limit);
+            ties = refine(cx, &mut order, ties, &ranks, limit).await?;
             cx.work(tied.len()).await;
         }
         order.truncate(limit);
@@ -242,7 +243,13 @@ impl<'a> Runs<'a> {
 }
 
 /// Sorts each tie by the ranks of its rows. Rows beyond the limit may be lost. Returns the ties that are left.
-fn refine(order: &mut [u32], ties: Vec<Range<usize>>, ranks: &[u32], limit: usize) -> Vec<Range<usize>> {
+async fn refine(
+    cx: Cx<'_>,
+    order: &mut [u32],
+    ties: Vec<Range<usize>>,
+    ranks: &[u32],
+    limit: usize,
+) -> Result<Vec<Range<usize>>> {
     debug_assert_eq!(ranks.len(), ties.iter().map(Range::len).sum::<usize>());
     let mut ranks = ranks.iter();
     // The rank in the high half of a number and the row in the low half, so that plain numbers are sorted.
@@ -257,14 +264,18 @@ fn refine(order: &mut [u32], ties: Vec<Range<usize>>, ranks: &[u32], limit: usiz
             let last = *ranked.select_nth_unstable(limit - tie.start - 1).1 >> 32;
             ranked.retain(|ranked| ranked >> 32 <= last);
         }
-        ranked.sort_unstable();
+        if ranked.len() > cx.full_rows() {
+            ranked = Box::pin(buckets::sort(cx, ranked, u64::cmp, |sorted| sorted)).await?.concat();
+        } else {
+            ranked.sort_unstable();
+        }
         order[tie.clone()].iter_mut().zip(&ranked).for_each(|(row, ranked)| *row = *ranked as u32);
         ranked.chunk_by(|a, b| a >> 32 == b >> 32).fold(tie.start, |start, equal| {
             left.extend((equal.len() > 1).then_some(start..start + equal.len()));
             start + equal.len()
         });
     }
-    left
+    Ok(left)
 }
 
 fn direction((var, descends): &(Var, bool)) -> (Var, By) {

@@ -38,23 +38,23 @@ impl Subquery {
         let vars = if self.pushable.is_empty() { step.mentions.clone() } else { &(&needed & &step.mentions) | &on };
 
         if !self.needs_keys(cx, &on) && !batch.is_unit() {
-            cx.work(cx.state.effort.renew()).await;
+            cx.work(cx.task.effort.renew()).await;
             // Without variables to push there is no other way than the table.
             let costs = (!self.pushable.is_empty()).then(|| self.table_costs(cx, &on, batch.len as f64));
             let key = TableKey { origin: Origin::Subquery(step.number), on: on.clone(), vars: vars.clone() };
             let all = || Ok(self.run(cx, step, Batch { is_sole, ..Batch::of(1) }, &on, &vars));
-            if costs.is_none_or(|costs| cx.state.kept.table_state(&key).pays(costs))
+            if costs.is_none_or(|costs| cx.table_state(&key).pays(costs))
                 && let Some(table) = HashTable::get(cx, &key, costs.is_some(), all).await?
             {
                 cx.note_access(Access::HashTable);
                 return Ok(table.join(cx, batch, needed));
             }
-            cx.state.kept.spend(key, costs);
+            cx.experience().spend(&key, costs);
         }
 
         let keys = Batch { is_sole, ..KeySet::new(&(&on & &self.pushable)).unseen(&batch) };
         let rows = self.run(cx, step, keys, &on, &vars);
-        Ok(join_with(cx, rows, Table::new(batch, &on), needed))
+        Ok(join_with(cx, rows, Table::new(cx, batch, &on), needed))
     }
 
     fn run<'a>(&'a self, cx: Cx<'a>, step: &'a Step, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
@@ -69,7 +69,7 @@ impl Subquery {
                     if are_sliced_together(cx, input, &keys) =>
                 {
                     let rows = input.run(cx, keys.clone(), &(&vars | &keys.vars()).without(WEIGHT));
-                    cx.measure(*number, slice_each_key(rows, keys, *skip..skip.saturating_add(*take)))
+                    cx.measure(*number, slice_each_key(cx, rows, keys, *skip..skip.saturating_add(*take)))
                 }
                 _ => for_each_key(keys, move |key| self.node.run(cx, key, &vars)),
             },
@@ -94,7 +94,7 @@ impl Subquery {
         let rows = match known {
             Some(rows) => rows,
             None => {
-                let settled = self.settle(cx, bindings, &step.mentions).await?;
+                let settled = cx.for_all_tasks(self.settle(cx, bindings, &step.mentions)).await?;
                 // Of two threads that have run it, both use the rows of the first.
                 lock(&cx.state.kept.settled).entry(key).or_insert(settled).rows.clone()
             }
@@ -129,10 +129,10 @@ fn are_sliced_together(cx: Cx<'_>, input: &Node, keys: &Batch) -> bool {
 }
 
 /// The rows at some positions among those of their key.
-fn slice_each_key(rows: Rows<'_>, keys: Batch, positions: Range<usize>) -> Rows<'_> {
+fn slice_each_key<'a>(cx: Cx<'_>, rows: Rows<'a>, keys: Batch, positions: Range<usize>) -> Rows<'a> {
     let mut counts = vec![0; keys.len];
     let on = keys.vars();
-    let keys = Table::new(keys, &on);
+    let keys = Table::new(cx, keys, &on);
     let slice = move |batch: Batch| {
         let numbers = keys.find(&batch);
         batch.filter(|row| {

@@ -9,12 +9,12 @@ use super::gather::{in_parts, is_gathered, note_refusal};
 use super::nested::join_with;
 use crate::Result;
 use crate::context::Cx;
-use crate::context::kept::{HashTable, Index, Origin, TableKey, TableState};
+use crate::context::kept::{HashTable, Index, KeyCount, Origin, TableKey, TableState};
 use crate::context::release::Scan;
 use crate::context::streams::coalesce;
 use crate::context::table::Table;
 use crate::data::statistics::GraphSizes;
-use crate::data::{FactPage, Facts, Read};
+use crate::data::{Extent, FactPage, Facts, Read};
 use crate::limits::lock;
 use crate::limits::tuning::{KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT};
 use crate::plan::Triple;
@@ -32,7 +32,6 @@ use beam_wire::{Fact, TermId};
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// An item of [`Data::facts`](crate::Data::facts) may be empty after much reading, so it counts as at least so many facts.
 const ITEM_FACTS_MIN: usize = 256;
@@ -65,6 +64,29 @@ impl Triple {
         })
     }
 
+    /// Where its facts are, and the variables of its rows, as the first step of a join. None unless they can be read in parts.
+    pub async fn extents(&self, cx: Cx<'_>, needed: &Bits) -> Result<Option<(Bits, Vec<Extent>)>> {
+        let vars = needed & &self.vars().with(WEIGHT);
+        let access = choose_access(&Situation::of(cx, self, &Bits::default(), 1, &vars));
+        if access != Access::IndexScan || cx.setup.centre.is_some() {
+            return Ok(None);
+        }
+        self.record(cx, &Batch::of(1))?;
+        let extents = cx.data.extents(cx.ids.key_terms(), self.read(cx, &Batch::of(1))?).await?;
+        Ok(extents.map(|extents| (vars, extents)))
+    }
+
+    /// The values of `vars` in the facts of a part of its [extents](Triple::extents).
+    pub async fn read_extent(&self, cx: Cx<'_>, extent: Extent, vars: Bits) -> Result<Batch> {
+        let read = Read { extent: Some(extent), ..self.read(cx, &Batch::of(1))? };
+        let mut batches = self.rows_of(cx, pages(cx, read), vars).into_rows();
+        let mut all = Batch::default();
+        while let Some(batch) = batches.try_next().await? {
+            all.append(batch);
+        }
+        Ok(all)
+    }
+
     /// The needed values in the facts of the predicate that a row binds. No batch is empty.
     pub fn scan_predicate<'a>(&'a self, cx: Cx<'a>, key: Batch, needed: &Bits) -> Rows<'a> {
         let vars = needed & &self.vars().with(WEIGHT);
@@ -92,7 +114,7 @@ impl Triple {
             let table = if self.is_incoming && !may_use_lists || batch.is_sole {
                 TableState::Unavailable
             } else {
-                cx.state.kept.table_state(&key)
+                cx.table_state(&key)
             };
             let may_send =
                 cx.setup.site.sends_fragments() && prefetched.is_none() && !matches!(table, TableState::Built);
@@ -102,7 +124,7 @@ impl Triple {
                 is_prefetched: prefetched.is_some(),
                 is_swept: cx.setup.site.is_local() && self.has_ascending_keys(&batch),
                 is_gathered: is_gathered(cx, batch.len),
-                adjacency: index_key.map(|key| cx.state.kept.count_keys(key, batch.len)),
+                adjacency: index_key.map(|key| cx.experience().count_keys(key, KeyCount::of(batch.len))),
                 table,
                 ..Situation::of(cx, self, &bound, batch.len, &needed)
             };
@@ -116,14 +138,14 @@ impl Triple {
                         if let Some(index) = Index::get(cx, self, index_key)? {
                             break (access, self.join_lists(cx, index, batch, needed));
                         }
-                        let count = cx.state.kept.count_keys(index_key, 0);
+                        let count = cx.experience().count_keys(index_key, KeyCount::default());
                         note_refusal(cx, count.keys);
                         situation.adjacency = Some(count);
                     }
                     access @ Access::PredicateScan => {
                         let index_key = index_key.expect("its keys are counted");
                         if let Some(index) = Index::scan(cx, self, index_key, &batch).await? {
-                            cx.state.kept.spend(key, situation.table_costs());
+                            cx.experience().spend(&key, situation.table_costs());
                             break (access, self.join_lists(cx, index, batch, needed));
                         }
                         situation.adjacency = None;
@@ -142,10 +164,10 @@ impl Triple {
                     }
                     _ if batch.is_unit() => break self.matches(cx, batch, &needed & &key.vars.with(WEIGHT))?,
                     Access::Fragment | Access::Counter | Access::GraphIndex | Access::IndexScan => {
-                        let input = Table::new(batch, &key.on);
+                        let input = Table::new(cx, batch, &key.on);
                         let (access, matches) =
                             self.matches(cx, sent.unwrap_or_else(|| input.keys()), key.vars.clone())?;
-                        cx.state.kept.spend(key, situation.table_costs());
+                        cx.experience().spend(&key, situation.table_costs());
                         break (access, join_with(cx, matches, input, needed));
                     }
                 }
@@ -200,7 +222,7 @@ impl Triple {
         let Some(object) = self.slots[2].var() else { return Ok(None) };
         let Some(key) = self.index_key(&Bits::from_iter([object])) else { return Ok(None) };
         // The scan that they replace would pass all facts.
-        cx.state.kept.count_keys(key, cx.setup.statistics.all_facts.min(Id::MAX.into()) as usize);
+        cx.experience().count_keys(key, KeyCount::of(cx.setup.statistics.all_facts.min(Id::MAX.into()) as usize));
         let Some(index) = Index::get(cx, self, key)? else { return Ok(None) };
 
         let objects = index.keys();
@@ -274,7 +296,7 @@ impl Triple {
             let Some(facts) = cx.data.few_facts(pattern).await? else {
                 return Ok(fragment.scan(cx, Batch::of(1), vars));
             };
-            cx.state.facts.fetch_add(facts.len() as u64, Relaxed);
+            cx.count_facts(facts.len());
             let pages = Vec::from_iter(facts.chunks(cx.full_rows()).map(|facts| Ok(FactPage::of(facts.to_vec()))));
             Ok(self.rows_of(cx, stream::iter(pages).boxed(), vars))
         })
@@ -344,6 +366,7 @@ impl Triple {
             objects: self.objects.clone(),
             graphs,
             is_merged: self.is_merged(),
+            extent: None,
         })
     }
 }
@@ -372,7 +395,7 @@ fn pages<'a>(cx: Cx<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
         while let Some(mut page) = pages.try_next().await? {
             let rows = page.numbered[0].len();
             assert!(page.numbered.iter().all(|column| column.len() == rows), "the columns of facts differ in length");
-            cx.state.facts.fetch_add(page.len() as u64, Relaxed);
+            cx.count_facts(page.len());
             cx.work(page.len().max(ITEM_FACTS_MIN) / 2).await;
 
             if let Some(seen) = &mut seen {

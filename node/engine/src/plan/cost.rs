@@ -6,10 +6,11 @@
 use super::provider::RowProvider;
 use super::{Action, Join, Mode, Modifier, Node, Path, Role, Step, Subquery, Triple};
 use crate::context::Context;
+pub use crate::context::experience::Cost;
+use crate::context::experience::{Choice, Observed};
 use crate::context::kept::TableCosts;
 use crate::context::statistics::{Counts, FACTS_OF_SUBJECT};
 use crate::data::site::Site;
-use crate::limits::lock;
 use crate::limits::tuning::{
     BIND, CANDIDATES, DISTINCT_FRACTION, EXISTS_SELECTIVITY, EXPRESSION, FEW_ROWS, ID_SELECTIVITY, KEY_WITHOUT_SUBJECT,
     LATER_ROW, LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN, OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS,
@@ -17,18 +18,11 @@ use crate::limits::tuning::{
 };
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;
-use foldhash::HashMap;
-use std::sync::Mutex;
 
 /// A pattern with more facts for each row multiplies the geometries that a later expression tests.
 const LOOK_UP_FANOUT_MAX: f64 = 2.0;
 /// Products of estimates are cut off here, so that they stay finite.
 const ROWS_MAX: f64 = 1e15;
-#[derive(Clone, Copy, Default)]
-pub struct Cost {
-    pub rows: f64,
-    pub work: f64,
-}
 
 /// The work of looking up a key.
 pub fn key_work(site: Site) -> f64 {
@@ -93,7 +87,7 @@ impl Path {
     }
 
     pub fn walk_cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
-        cx.state.effort.spend(self.edges.len());
+        cx.task.effort.spend(self.edges.len());
         let [forward, backward] = [0, 1].map(|end| self.fanout(cx, end));
         let (walked, found) = match self.ends.map(|end| end.is_given(bound)) {
             [true, true] => (forward.min(backward), SELECTIVITY),
@@ -129,16 +123,16 @@ impl Step {
     pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         let each = |fanout: f64, work: f64| Cost { rows: rows * fanout, work: rows * work };
         let joined = |size: f64| if self.binds.meets(bound) { size.min(SELECTIVITY) } else { size };
-        cx.state.effort.spend(1 + (bound.heap_bytes() + self.mentions.heap_bytes()) / 32);
+        cx.task.effort.spend(1 + (bound.heap_bytes() + self.mentions.heap_bytes()) / 32);
         match &self.action {
             _ if self.is_spent(bound) => each(1.0, 0.0),
             Action::Triple(triple) => triple.cost(cx, bound, rows),
             Action::Path(_) | Action::Union(_) | Action::Subquery(_) | Action::Correlated { .. }
-                if cx.state.effort.is_used_up() =>
+                if cx.task.effort.is_used_up() =>
             {
                 each(1.0, LOCAL_KEY)
             }
-            Action::Provider(provider) if cx.state.effort.is_used_up() && !provider.branches().is_empty() => {
+            Action::Provider(provider) if cx.task.effort.is_used_up() && !provider.branches().is_empty() => {
                 each(1.0, LOCAL_KEY)
             }
             Action::Part { join, .. } => each(1.0, join.steps.len() as f64 * LOCAL_KEY),
@@ -147,7 +141,7 @@ impl Step {
             Action::Provider(provider) if !provider.is_ready(bound) => each(1.0, ROWS_MAX * ROWS_MAX),
             Action::Provider(provider) => provider.cost(cx, bound, rows),
             Action::Union(branches) => branches.iter().fold(Cost::default(), |sum, branch| {
-                cx.state.effort.spend(1);
+                cx.task.effort.spend(1);
                 let cost = branch.cost(cx, bound, rows);
                 Cost { rows: sum.rows + cost.rows, work: sum.work + cost.work }
             }),
@@ -199,31 +193,20 @@ impl Node {
     }
 }
 
-/// What a join remembers while it runs.
-#[derive(Default)]
-pub struct Choices {
-    /// By the pending steps, the bound variables and the magnitude of the rows.
-    best: Mutex<HashMap<(Bits, Bits, i32), Choice>>,
-    /// The rows that went in and came out, by step and bound variables.
-    observed: Mutex<Observed>,
-}
-
-type Observed = HashMap<(usize, Bits), [f64; 2]>;
-
-/// The next step, and the cost of all pending ones for one row.
-type Choice = (usize, Cost);
-
 impl Join {
     pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         match &self.steps[..] {
             [] => Cost { rows, work: 0.0 },
             [only] => only.cost(cx, bound, rows),
-            steps if cx.state.effort.is_used_up() => Cost { rows, work: rows * steps.len() as f64 * LOCAL_KEY },
-            _ => {
-                let (_, each) = self.best(cx, &self.all(), bound, rows);
-                Cost { rows: rows * each.rows, work: rows * each.work }
-            }
+            steps if cx.task.effort.is_used_up() => Cost { rows, work: rows * steps.len() as f64 * LOCAL_KEY },
+            _ => self.cost_of(cx, &self.all(), bound, rows),
         }
+    }
+
+    /// The cost of some of its steps, of at least one.
+    pub fn cost_of(&self, cx: &Context<'_>, steps: &Bits, bound: &Bits, rows: f64) -> Cost {
+        let (_, each) = self.best(cx, steps, bound, rows);
+        Cost { rows: rows * each.rows, work: rows * each.work }
     }
 
     /// The step to take next, of at least one.
@@ -235,7 +218,8 @@ impl Join {
             return step;
         }
         let pending = &self.without_constants(pending);
-        let ranked = self.ranked(cx, &lock(&self.choices.observed), pending, bound, rows);
+        let observed = cx.experience().observed(self.id);
+        let ranked = self.ranked(cx, observed.as_deref(), pending, bound, rows);
         let (step, cost) = ranked[0];
         let is_small = self.steps[step].mentions.meets(bound) && cost.rows < FEW_ROWS;
         let best =
@@ -265,33 +249,29 @@ impl Join {
     }
 
     /// Notes how many rows a step has returned.
-    pub fn observe(&self, step: usize, bound: &Bits, input: usize, output: usize) {
-        if (input as f64) < OBSERVED_MIN {
-            return;
-        }
-        let mut observed = lock(&self.choices.observed);
-        let seen = observed.entry((step, bound & &self.steps[step].mentions)).or_default();
-        let is_news = input as f64 >= seen[0];
-        *seen = [seen[0] + input as f64, seen[1] + output as f64];
-        // Planning takes the two locks in the other order.
-        drop(observed);
-        if is_news {
-            lock(&self.choices.best).clear();
+    pub fn observe(&self, cx: &Context<'_>, step: usize, bound: &Bits, input: usize, output: usize) {
+        if input as f64 >= OBSERVED_MIN {
+            cx.experience().observe(self.id, (step, bound & &self.steps[step].mentions), [input as f64, output as f64]);
         }
     }
 
     fn best(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> Choice {
         let rows = rows.clamp(1.0, ROWS_MAX);
-        let key = (pending.clone(), bound & &self.mentions, rows.log(MAGNITUDE) as i32);
-        *lock(&self.choices.best).entry(key).or_insert_with(|| {
-            let observed = lock(&self.choices.observed);
-            let ranked = self.ranked(cx, &observed, pending, bound, rows);
-            let candidates = ranked.iter().copied().take(CANDIDATES);
-            let planned =
-                candidates.filter_map(|first| Some((first.0, self.greedy(cx, &observed, pending, bound, first)?)));
-            let (step, total) = planned.min_by(|a, b| a.1.work.total_cmp(&b.1.work)).unwrap_or(ranked[0]);
-            (step, Cost { rows: total.rows / rows, work: total.work / rows })
-        })
+        let occasion = (pending.clone(), bound & &self.mentions, rows.log(MAGNITUDE) as i32);
+        if let Some(choice) = cx.experience().choice(self.id, &occasion) {
+            return choice;
+        }
+
+        let observed = cx.experience().observed(self.id);
+        let observed = observed.as_deref();
+        let ranked = self.ranked(cx, observed, pending, bound, rows);
+        let candidates = ranked.iter().copied().take(CANDIDATES);
+        let planned = candidates.filter_map(|first| Some((first.0, self.greedy(cx, observed, pending, bound, first)?)));
+        let (step, total) = planned.min_by(|a, b| a.1.work.total_cmp(&b.1.work)).unwrap_or(ranked[0]);
+
+        let choice = (step, Cost { rows: total.rows / rows, work: total.work / rows });
+        cx.experience().remember(self.id, occasion, choice);
+        choice
     }
 
     /// The cost of the pending steps if the first is given, and then always the most promising one is taken. None if the effort is used
@@ -299,7 +279,7 @@ impl Join {
     fn greedy(
         &self,
         cx: &Context<'_>,
-        observed: &Observed,
+        observed: Option<&Observed>,
         pending: &Bits,
         bound: &Bits,
         first: Choice,
@@ -307,7 +287,7 @@ impl Join {
         let (mut pending, mut bound) = (pending.clone(), bound.clone());
         let (mut step, mut total) = first;
         for _ in 0..LOOKAHEAD_STEPS {
-            if cx.state.effort.is_used_up() {
+            if cx.task.effort.is_used_up() {
                 return None;
             }
             pending = pending.without(step);
@@ -320,7 +300,14 @@ impl Join {
         Some(total)
     }
 
-    fn ranked(&self, cx: &Context<'_>, observed: &Observed, pending: &Bits, bound: &Bits, rows: f64) -> Vec<Choice> {
+    fn ranked(
+        &self,
+        cx: &Context<'_>,
+        observed: Option<&Observed>,
+        pending: &Bits,
+        bound: &Bits,
+        rows: f64,
+    ) -> Vec<Choice> {
         let mut ready: Vec<Choice> = self.ready(cx, observed, pending, bound, rows).collect();
         ready.sort_by(by_promise);
         if ready.is_empty() {
@@ -333,14 +320,14 @@ impl Join {
     fn ready(
         &self,
         cx: &Context<'_>,
-        observed: &Observed,
+        observed: Option<&Observed>,
         pending: &Bits,
         bound: &Bits,
         rows: f64,
     ) -> impl Iterator<Item = Choice> {
         pending.iter().filter(|step| self.steps[*step].is_ready(bound, pending)).map(move |step| {
             let mut cost = self.steps[step].cost(cx, bound, rows);
-            if !observed.is_empty()
+            if let Some(observed) = observed
                 && let Some([input, output]) = observed.get(&(step, bound & &self.steps[step].mentions))
             {
                 cost.rows = rows * output / input;

@@ -10,6 +10,7 @@ pub mod provider;
 mod sets;
 mod walk;
 
+use crate::context::experience::JoinId;
 use crate::context::kept::{IndexKey, Runs};
 use crate::rows::batch::{Var, WEIGHT};
 use crate::rows::bits::Bits;
@@ -18,7 +19,6 @@ use crate::rows::slot::Slot;
 use crate::rows::values::IdRanges;
 use beam_functions::Aggregate;
 use beam_wire::graphs::Graphs;
-use cost::Choices;
 use expression::{Expression, FilterText};
 use nearest::Nearest;
 use partitioned::Partitioned;
@@ -124,7 +124,7 @@ pub struct Join {
     pub is_part: bool,
     /// The ways in which a spatial index can find its first rows for the sort above it.
     pub nearest: Vec<Nearest>,
-    pub choices: Choices,
+    pub id: JoinId,
 }
 
 /// What reads the rows of a join, as far as its steps can do some of that work early.

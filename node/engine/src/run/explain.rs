@@ -43,7 +43,7 @@ pub async fn explain(cx: Cx<'_>, compiled: &Compiled) -> Result<Vec<Operator>> {
         let traversed = lock(&cx.state.measurements.traversed).clone();
         let printer = Printer { ids: &cx.ids, names: Some(&compiled.names) };
         let mut list = List { cx, meter, printer, measured, traversed, is_in_fragment: false, operators: Vec::new() };
-        cx.state.effort.renew();
+        cx.task.effort.renew();
         list.add(RESULT, 0, format!("result, computed {place}"), compiled.root.cost(cx, &Bits::default(), 1.0).rows)?;
         list.node(&compiled.root, 1, &Bits::default(), 1.0, &compiled.columns.iter().copied().collect())?;
         Ok(list.operators)
@@ -73,7 +73,7 @@ impl List<'_> {
     fn add(&mut self, number: usize, depth: u32, label: String, estimate: f64) -> Result<()> {
         let bytes = size_of::<Operator>() + label.len();
         self.meter.take(bytes)?;
-        self.meter.spend(bytes + ESTIMATE_STEPS * self.cx.state.effort.renew())?;
+        self.meter.spend(bytes + ESTIMATE_STEPS * self.cx.task.effort.renew())?;
         if self.meter.reserved() > PLAN_BYTES_MAX {
             return Err(QueryError::Limit(format!(
                 "its plan is longer than {} MiB; explain a part of it",

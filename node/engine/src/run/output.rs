@@ -1,40 +1,26 @@
-//! Runs a query, and encodes its result.
+//! Runs a query.
 
+use super::encode::{Chunk, Encoder, Labels};
 use super::explain::explain;
+use crate::Result;
 use crate::algebra::parse::Query;
 use crate::algebra::rewrite::relations::check_closures;
 use crate::compile::compile;
-use crate::context::slices::Slices;
-use crate::context::{Context, Cx, Options};
+use crate::context::{Context, Options};
 use crate::data::Data;
 use crate::data::dataset::Dataset;
 use crate::limits::lock;
 use crate::limits::reads::Reads;
-use crate::rows::batch::{Batch, Var};
-use crate::rows::terms::EncodedTerms;
-use crate::{QueryError, Result};
+use crate::operators::parallel::Stage;
+use crate::rows::batch::Batch;
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use beam_wire::message::api::Shape;
 use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{Operator, Wanted};
-use beam_wire::quic::REPLY_BYTES_MAX;
-use beam_wire::{Term, codec};
 use bytes::Bytes;
-use foldhash::HashMap;
 use futures::stream::{BoxStream, TryStreamExt};
-use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
-
-/// The usual [`Size::ResultChunkBytes`]: far below the frame limit, and large enough that the overhead of a frame is
-/// negligible.
-pub const CHUNK_BYTES: usize = 128 << 10;
-
-/// The maximum size of a row. Together with a part that was not sent yet, it fits into one frame.
-const ROW_BYTES_MAX: usize = REPLY_BYTES_MAX - CHUNK_BYTES - 4096;
-
-/// Encoding so many bytes counts as the work of one row.
-const CHUNK_BYTES_PER_ROW: usize = 256;
 
 /// Ends the first line of a plan that has a relation of GeoSPARQL, but compares no geometries for it.
 const RELATIONS_ARE_OFF: &str = " # spatial-relations is off, so relations match only stored facts";
@@ -85,33 +71,29 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         let mut count = 0;
         let vars = compiled.columns.iter().copied().collect();
         let is_graph = compiled.shape == Shape::Graph;
-        let mut encoder = Encoder { cx, columns: &compiled.columns, is_graph, labels: HashMap::default() };
-        let mut rows = compiled.root.run(cx, Batch::start(), &vars);
-        while wanted != Wanted::Plan
-            && let Some(batch) = rows.try_next().await?
-        {
-            if let Shape::Boolean(_) = compiled.shape {
+        if let (Shape::Boolean(_), Wanted::Result | Wanted::Analysis) = (&compiled.shape, wanted) {
+            if compiled.root.run(cx, Batch::start(), &vars).try_next().await?.is_some() {
                 head = head.map(|_| Shape::Boolean(true));
                 count = 1;
-                break;
             }
-            count += batch.len as u64;
-            let mut slices = Slices::new(&batch, vars.clone());
-            while let Some((mut slice, terms)) = slices.next(cx).await? {
-                while !slice.is_empty() {
-                    let chunk = encoder.chunk(&batch, &mut slice, &terms)?;
-                    // Few terms may fill many rows, and a reader that is always ready makes no pause.
-                    cx.work(chunk.len() / CHUNK_BYTES_PER_ROW).await;
-                    if let Some(shape) = head.take() {
-                        out.emit(Event::Head(shape)).await;
-                    }
-                    if wanted == Wanted::Result {
-                        out.emit(Event::Rows(chunk)).await;
-                    }
+        } else if wanted != Wanted::Plan {
+            let labels = &Labels::default();
+            let encoder = Encoder { columns: &compiled.columns, is_graph, labels };
+            // The labels of a repeatable result are given out in the order of its rows.
+            let mut chunks = match cx.options.repeatable {
+                true => encoder.run_here(cx, compiled.root.run(cx, Batch::start(), &vars)),
+                false => compiled.root.run_into(cx, Batch::start(), &vars, encoder, |chunks| chunks),
+            };
+            while let Some(Chunk { rows, bytes }) = chunks.try_next().await? {
+                count += rows as u64;
+                if let Some(shape) = head.take() {
+                    out.emit(Event::Head(shape)).await;
+                }
+                if wanted == Wanted::Result {
+                    out.emit(Event::Rows(bytes)).await;
                 }
             }
         }
-        drop(rows);
         if let Some(shape) = head {
             out.emit(Event::Head(shape)).await;
         }
@@ -133,60 +115,4 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), plan, reads, notice: None })).await;
         Ok(())
     }))
-}
-
-/// Writes the postcard of a `QueryReply` around terms that are encoded already.
-struct Encoder<'a> {
-    cx: Cx<'a>,
-    columns: &'a [Var],
-    is_graph: bool,
-    /// In a repeatable result, new blank nodes are numbered in the order in which they appear.
-    labels: HashMap<String, usize>,
-}
-
-impl Encoder<'_> {
-    /// Takes rows until they fill a chunk.
-    fn chunk(&mut self, batch: &Batch, rows: &mut Range<usize>, terms: &EncodedTerms) -> Result<Bytes> {
-        /// Room for the variant and the number of rows.
-        const HEADER: usize = 8;
-        let first = rows.start;
-        let width = codec::encode(&self.columns.len());
-        let mut bytes = vec![0; HEADER];
-        bytes.reserve((64 * rows.len() * self.columns.len()).min(CHUNK_BYTES + 4096));
-        while (rows.start == first || !self.cx.sizes().is_reached(Size::ResultChunkBytes, bytes.len()))
-            && let Some(row) = rows.next()
-        {
-            let start = bytes.len();
-            bytes.extend(width.iter().filter(|_| !self.is_graph));
-            for id in self.columns.iter().map(|var| batch.cell(*var, row)) {
-                let text = terms.get(id);
-                bytes.extend((!self.is_graph).then_some(u8::from(text.is_some())));
-                match text {
-                    Some(text) if self.cx.options.repeatable && self.cx.has_new_blank(id)? => {
-                        let term = codec::decode(text).map_err(|_| QueryError::term_missing())?;
-                        bytes.extend(codec::encode(&self.relabel(term)));
-                    }
-                    text => bytes.extend_from_slice(text.unwrap_or_default()),
-                }
-                if bytes.len() - start > ROW_BYTES_MAX {
-                    let what = format!("one row of the result has more than {ROW_BYTES_MAX} bytes");
-                    return Err(QueryError::TooLarge { what, advice: "select fewer variables" });
-                }
-            }
-        }
-        let header = codec::encode(&(1 + u8::from(self.is_graph), rows.start - first));
-        bytes[HEADER - header.len()..HEADER].copy_from_slice(&header);
-        Ok(Bytes::from(bytes).slice(HEADER - header.len()..))
-    }
-
-    fn relabel(&mut self, term: Term) -> Term {
-        let (prefix, next) = (self.cx.blank_prefix(), self.labels.len());
-        match term {
-            Term::Blank(label) if label.starts_with(prefix) => {
-                Term::Blank(format!("{prefix}x{:x}", self.labels.entry(label).or_insert(next)))
-            }
-            Term::Triple(parts) => Term::Triple(Box::new(parts.map(|part| self.relabel(part)))),
-            other => other,
-        }
-    }
 }

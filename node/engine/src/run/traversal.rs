@@ -108,6 +108,7 @@ async fn facts<'a>(
         objects: None,
         graphs: graphs.clone(),
         is_merged: graphs.are_several(),
+        extent: None,
     };
     let mut columns = ids.read(data, read);
     let mut facts = Vec::new();

@@ -18,7 +18,7 @@ fn the_script_shows_each_rewrite() {
     let in_views = [
         Optimization::Partitioning,
         Optimization::OrderedScan,
-        Optimization::IdleCores,
+        Optimization::Morsels,
         Optimization::TextFilters,
         Optimization::SpatialIndex,
         Optimization::ByPredicate,

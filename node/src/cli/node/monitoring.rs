@@ -123,6 +123,7 @@ impl Source for Reports {
             if let Some(audit) = &self.audit {
                 metrics::of_audit(&mut exposition, audit.lost_lines());
             }
+            metrics::of_cores(&mut exposition, beam_cores::parallel_time());
             metrics::of_stderr(&mut exposition, stderr::lost_lines());
             exposition.to_string()
         };

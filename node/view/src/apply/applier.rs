@@ -2,6 +2,7 @@
 //! batches ([`bulk`](super::bulk)).
 
 use super::bulk::BulkApply;
+use super::decode::decode_ahead;
 use super::drafts::Drafts;
 use super::error::ApplyError;
 use super::facts::FactWriter;
@@ -9,6 +10,7 @@ use super::frequent::Searches;
 use super::history::History;
 use super::pace::Pace;
 use super::settle::Sweep;
+use super::shards::transactions_per_task;
 use super::sift::sift;
 use super::terms::TermWriter;
 use super::writes::Transactions;
@@ -139,7 +141,7 @@ impl Applier {
             searches: Searches::default(),
             checkpoint: judged,
             unsaved_bytes: 0,
-            terms: TermWriter::new(store.held().clone()),
+            terms: TermWriter::new(store.clone()),
             store,
             ranges,
             changes: ChecksumChanges::default(),
@@ -188,6 +190,8 @@ impl Applier {
     /// # Panics
     /// If the run does not begin at [`Applier::next`].
     pub fn begin(&mut self, run: &Run) -> Result<Applied, ApplyError> {
+        let cores = self.store.cores().clone();
+        let _core = cores.occupy();
         let mut first = run.first;
         for entries in run.entries.chunk_by(|a, b| !is_bulk(a) && !is_bulk(b)) {
             while self.advance()? {}
@@ -213,6 +217,13 @@ impl Applier {
             }
             for (database, transactions) in &transactions {
                 self.write(&mut batch, *database, transactions, |_| Vec::new())?;
+            }
+            for mut transactions in transactions.into_values() {
+                // Freeing terms takes as long as encoding them.
+                let per_task = transactions_per_task(&store, &transactions);
+                store.cores().map(transactions.chunks_mut(per_task), |some| {
+                    some.iter_mut().for_each(|(_, written)| written.terms.clear())
+                });
             }
             self.commit(batch, last, due)?;
         } else {
@@ -269,9 +280,8 @@ impl Applier {
         clears.iter().for_each(|clear| batch.clear(*clear));
 
         let unhashed = own.unsettled.unhashed.last().copied();
-        let facts =
-            FactWriter { snapshot, ranges: &self.ranges, clears, batch, checksums: &mut self.changes, unhashed };
-        facts.write(transactions, &mut own)?;
+        let facts = FactWriter { store: &self.store, snapshot, ranges: &self.ranges, clears, unhashed };
+        facts.write(transactions, batch, &mut self.changes, &mut own)?;
         self.terms.write(batch, snapshot, transactions)?;
         self.close_database(batch, database, own);
         Ok(())
@@ -365,9 +375,10 @@ impl Applier {
     fn judge(&mut self, first: LogIndex, entries: &[Entry]) -> Result<Found, ApplyError> {
         let mut found = Found::default();
         let mut index = first;
-        for entry in entries {
+        let store = self.store.clone();
+        for (entry, decoded) in decode_ahead(&store, entries) {
             let before = self.verdicts.hash();
-            let outcome = match self.verdicts.judge(index, entry, &self.store)? {
+            let outcome = match self.verdicts.judge_decoded(index, entry, decoded, &store)? {
                 Judged::NoData => Outcome::Skip,
                 Judged::Refused(verdict) => Outcome::Judged(verdict),
                 Judged::RulesChanged => {

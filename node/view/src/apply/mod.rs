@@ -18,6 +18,7 @@
 
 mod applier;
 mod bulk;
+mod decode;
 mod deletes;
 mod drafts;
 mod error;
@@ -27,6 +28,7 @@ mod history;
 mod pace;
 mod preparation;
 mod settle;
+mod shards;
 mod sift;
 mod terms;
 mod writes;

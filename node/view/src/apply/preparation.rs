@@ -13,7 +13,8 @@
 //! are looked up in the drafts. The graph of such a fact is *disturbed*, and nothing is adopted unless the commit clears it.
 
 use super::deletes::DeleteDraft;
-use super::facts::{CountChanges, counter_of};
+use super::facts::{CountChanges, add_counts, counter_of};
+use super::shards::Shard;
 use super::terms::TermWriter;
 use super::writes::{Write, Writes};
 use crate::verdicts::{CommittedBulk, SlotSet, WriteHistory, WrittenFacts};
@@ -90,7 +91,7 @@ impl Preparation {
             disturbed_graphs: BTreeSet::new(),
             compared: LogIndex(0),
             slots: SlotSet::new(history),
-            terms: TermWriter::new(store.held().clone()),
+            terms: TermWriter::new(store.clone()),
             deletes: Some(DeleteDraft::new(store, ranges)),
         }
     }
@@ -200,24 +201,18 @@ impl Preparation {
             self.slots.add(part);
             part.deletes.clear();
         }
-        let (mut new, mut present) = (self.store.batch(), self.store.batch());
-        let drafts = [self.new.draft.snapshot(), self.present.draft.snapshot()];
-        let writes = Writes::of(ranges, &snapshot.progress().frequent, &parts);
-        new.reserve_ids(writes[0].terms());
-        for all in writes {
-            let [in_store, in_new, in_present] = [snapshot, &drafts[0], &drafts[1]].map(|of| all.find_in(of));
-            let (in_store, in_new, in_present) = (in_store?, in_new?, in_present?);
-            for (i, (fact, writes)) in
-                all.by_fact().enumerate().filter(|(i, _)| in_new[*i].or(in_present[*i]).is_none())
-            {
-                if in_store[i].is_some() {
-                    self.present_graphs.insert(fact.graph);
-                    self.present.add(&mut present, fact, &writes[0]);
-                } else {
-                    self.new.add(&mut new, fact, &writes[0]);
-                }
-            }
+        let (store, drafts) = (&self.store, [self.new.draft.snapshot(), self.present.draft.snapshot()]);
+        let shards = store.cores().try_map(Shard::all(store, &parts), |shard| {
+            let writes = Writes::of(ranges, &snapshot.progress().frequent, &parts, shard);
+            Classified::of(store, snapshot, &drafts, writes)
+        })?;
+        let (mut new, mut present) = (store.batch(), store.batch());
+        for shard in shards {
+            self.new.add(&mut new, shard.new);
+            self.present.add(&mut present, shard.present);
+            self.present_graphs.extend(shard.present_graphs);
         }
+
         // The new facts are adopted in any case, so they come first and get all pins.
         let has_terms = self.terms.write(&mut new, snapshot, &parts)?
             && (self.present.count == 0 || self.terms.write(&mut present, snapshot, &parts)?);
@@ -230,8 +225,57 @@ impl Preparation {
 }
 
 impl Facts {
-    fn add(&mut self, batch: &mut Batch<'_>, fact: Fact, write: &Write) {
-        batch.put_version(write.orders(), &(fact, LogIndex(0), None));
+    fn add(&mut self, batch: &mut Batch<'_>, further: FurtherFacts<'_>) {
+        batch.absorb(further.batch);
+        self.count += further.count;
+        add_counts(&mut self.counts, further.counts);
+    }
+}
+
+/// The facts of one shard that no draft has yet.
+struct Classified<'a> {
+    new: FurtherFacts<'a>,
+    present: FurtherFacts<'a>,
+    present_graphs: BTreeSet<TermId>,
+}
+
+struct FurtherFacts<'a> {
+    batch: Batch<'a>,
+    counts: CountChanges,
+    count: usize,
+}
+
+impl<'a> Classified<'a> {
+    fn of(
+        store: &'a Store,
+        snapshot: &Snapshot,
+        drafts: &[Snapshot; 2],
+        writes: [Writes; 2],
+    ) -> Result<Classified<'a>, StorageError> {
+        let empty = || FurtherFacts { batch: store.batch(), counts: CountChanges::new(), count: 0 };
+        let (mut new, mut present, mut present_graphs) = (empty(), empty(), BTreeSet::new());
+        new.batch.reserve_ids(writes[0].terms());
+        for all in writes {
+            let [in_store, in_new, in_present] = [snapshot, &drafts[0], &drafts[1]].map(|of| all.find_in(of));
+            let (in_store, in_new, in_present) = (in_store?, in_new?, in_present?);
+            for (i, (fact, writes)) in
+                all.by_fact().enumerate().filter(|(i, _)| in_new[*i].or(in_present[*i]).is_none())
+            {
+                if in_store[i].is_some() {
+                    present_graphs.insert(fact.graph);
+                    present.add(fact, &writes[0]);
+                } else {
+                    new.add(fact, &writes[0]);
+                }
+            }
+        }
+        Ok(Classified { new, present, present_graphs })
+    }
+}
+
+impl FurtherFacts<'_> {
+    fn add(&mut self, fact: Fact, write: &Write) {
+        self.batch.put_version(write.orders(), &(fact, LogIndex(0), None));
         self.count += 1;
         if let [Some(_in_subject_space), _] = write.ranges {
             *self.counts.entry(counter_of(&fact)).or_default() += 1;

@@ -1,25 +1,37 @@
 //! Adds the terms of a batch's new facts to it, and those that facts of other partitions need.
 
+use super::shards::transactions_per_task;
 use super::writes::Transactions;
 use crate::verdicts::WrittenFacts;
-use beam_store::{Batch, HeldRanges, Snapshot, StorageError};
+use beam_segments::Gap;
+use beam_store::{Batch, Snapshot, StorageError, Store};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{DatabaseId, Space, TermId, codec};
 use bytes::BytesMut;
+use std::ops::Range;
 
 /// Ids in the cache of pinned terms.
 const PINNED_MAX: usize = 4096;
+const NOT_PINNED: (DatabaseId, TermId) = (DatabaseId::DEFAULT, TermId::DEFAULT_GRAPH);
 
 /// Writes terms.
 pub(super) struct TermWriter {
-    held: HeldRanges,
+    store: Store,
     /// Terms that are known to be pinned in a database: most entries use the same predicates as the previous ones. Each has one place, by its point.
     pinned: Vec<(DatabaseId, TermId)>,
 }
 
+/// Terms that a batch lacks, in the order of their transactions.
+#[derive(Default)]
+struct Lacking {
+    /// Where each is in `encoded`. None if its transaction names it only by its id.
+    terms: Vec<(TermId, Gap, Option<Range<usize>>)>,
+    encoded: BytesMut,
+}
+
 impl TermWriter {
-    pub fn new(held: HeldRanges) -> TermWriter {
-        TermWriter { held, pinned: vec![(DatabaseId::DEFAULT, TermId::DEFAULT_GRAPH); PINNED_MAX] }
+    pub fn new(store: Store) -> TermWriter {
+        TermWriter { store, pinned: vec![NOT_PINNED; PINNED_MAX] }
     }
 
     /// Adds the terms that the view holds. The batch has the facts of the transactions already. Returns false if a transaction
@@ -30,53 +42,65 @@ impl TermWriter {
         snapshot: &Snapshot,
         transactions: &Transactions,
     ) -> Result<bool, StorageError> {
-        let (mut encoded, mut has_all) = (BytesMut::new(), true);
         let database = snapshot.database();
-        for (_, transaction) in transactions {
-            let pins = self.pins_of(transaction);
-            for (position, (id, point)) in transaction.ids.iter().zip(&transaction.points).enumerate() {
-                if id.is_inline() || !self.held.contains(Space::Term, *point) {
-                    // With its own copy, a view evaluates expressions on the literal. No reader depends on such a copy.
-                    if id.is_literal()
-                        && !id.is_inline()
-                        && batch.lacks_term(id)
-                        && let Some(term) = transaction.terms.get(position)
-                    {
-                        batch.put_term(id, &codec::encode(term));
-                    }
-                    continue;
-                }
-                let cached = &mut self.pinned[(point.0 ^ database.0) as usize % PINNED_MAX];
-                let pins = pins.get(position) == Some(&true) && *cached != (database, *id);
-                if pins {
-                    batch.pin(id);
-                }
-                if batch.lacks_term(id) {
-                    encoded.clear();
-                    match transaction.terms.get(position) {
-                        Some(term) => codec::append(term, &mut encoded),
-                        // The transaction has read it. If its writer was wrong about that, the id stays without a term.
-                        None => match snapshot.term(id)? {
-                            Some(text) => encoded.extend_from_slice(&text),
-                            None => {
-                                has_all = false;
-                                continue;
-                            }
-                        },
-                    }
-                    batch.put_term(id, &encoded);
-                }
-                if pins {
-                    *cached = (database, *id);
+        transactions.iter().for_each(|(_, transaction)| self.pin(batch, database, transaction));
+
+        let tasks = transactions.chunks(transactions_per_task(&self.store, transactions));
+        let mut has_all = true;
+        for Lacking { terms, encoded } in self.store.cores().map(tasks, |some| self.lacking(batch, some)) {
+            for (id, gap, bytes) in terms {
+                match bytes {
+                    Some(bytes) => batch.fill(gap, &encoded[bytes]),
+                    None if batch.is_filled(gap) => {}
+                    // The transaction has read it. If its writer was wrong about that, the id stays without a term.
+                    None => match snapshot.term(&id)? {
+                        Some(text) => batch.fill(gap, &text),
+                        None => {
+                            has_all = false;
+                            *self.pinned_place(database, &id) = NOT_PINNED;
+                        }
+                    },
                 }
             }
         }
         Ok(has_all)
     }
 
+    fn lacking(&self, batch: &Batch<'_>, transactions: &Transactions) -> Lacking {
+        let mut lacking = Lacking::default();
+        for (_, transaction) in transactions {
+            for (position, (id, point)) in transaction.ids.iter().zip(&transaction.points).enumerate() {
+                let term = transaction.terms.get(position);
+                // With its own copy, a view evaluates expressions on a literal. No reader depends on such a copy.
+                let is_wanted = self.store.held().contains(Space::Term, *point) || id.is_literal() && term.is_some();
+                let Some(gap) = (is_wanted && !id.is_inline()).then(|| batch.gap_of(id)).flatten() else { continue };
+                let start = lacking.encoded.len();
+                term.into_iter().for_each(|term| codec::append(term, &mut lacking.encoded));
+                lacking.terms.push((*id, gap, term.map(|_| start..lacking.encoded.len())));
+            }
+        }
+        lacking
+    }
+
+    fn pin(&mut self, batch: &mut Batch<'_>, database: DatabaseId, transaction: &WrittenFacts) {
+        for ((must_pin, id), point) in
+            self.pins_of(transaction).into_iter().zip(&transaction.ids).zip(&transaction.points)
+        {
+            let is_wanted = must_pin && !id.is_inline() && self.store.held().contains(Space::Term, *point);
+            if is_wanted && std::mem::replace(self.pinned_place(database, id), (database, *id)) != (database, *id) {
+                batch.pin(id);
+            }
+        }
+    }
+
+    fn pinned_place(&mut self, database: DatabaseId, id: &TermId) -> &mut (DatabaseId, TermId) {
+        &mut self.pinned[(id.point().0 ^ database.0) as usize % PINNED_MAX]
+    }
+
     /// For each term of a transaction, whether the view must pin it. Empty if the view never pins.
     fn pins_of(&self, transaction: &WrittenFacts) -> Vec<bool> {
-        if self.held.has_all_facts() {
+        let held = self.store.held();
+        if held.has_all_facts() {
             return Vec::new();
         }
         let mut pins = vec![false; transaction.ids.len()];
@@ -87,7 +111,7 @@ impl TermWriter {
                 if is_planted(Bug::PinForgotten) && is_predicate_or_graph {
                     continue;
                 }
-                pins[term as usize] |= self.held.must_pin(transaction.points[term as usize], is_predicate_or_graph);
+                pins[term as usize] |= held.must_pin(transaction.points[term as usize], is_predicate_or_graph);
             }
         }
         pins

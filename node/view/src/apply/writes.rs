@@ -3,6 +3,7 @@
 //! Terms are numbered as they come, and writes are sorted by these numbers. So they are small, and stay about in the order of their
 //! entries, whose data is then in the processor's cache.
 
+use super::shards::Shard;
 use crate::verdicts::WrittenFacts;
 use beam_segments::keys::{Order, orders};
 use beam_store::checksums::ChecksumRanges;
@@ -57,19 +58,20 @@ struct Numbering {
 
 impl Writes {
     /// Those of facts that the view holds in the subject space, and those of facts that it holds only in the object space.
-    pub fn of(ranges: &ChecksumRanges, frequent: &Frequent, transactions: &Transactions) -> [Writes; 2] {
-        Writes::with_inserts(ranges, frequent, transactions, |written| &written.inserts)
+    pub fn of(ranges: &ChecksumRanges, frequent: &Frequent, transactions: &Transactions, shard: Shard) -> [Writes; 2] {
+        Writes::with_inserts(ranges, frequent, transactions, shard, |written| &written.inserts)
     }
 
-    /// The same without the inserts.
+    /// The same for all subjects, without the inserts.
     pub fn deletes_of(ranges: &ChecksumRanges, frequent: &Frequent, transactions: &Transactions) -> [Writes; 2] {
-        Writes::with_inserts(ranges, frequent, transactions, |_| &[])
+        Writes::with_inserts(ranges, frequent, transactions, Shard::ALL, |_| &[])
     }
 
     fn with_inserts(
         ranges: &ChecksumRanges,
         frequent: &Frequent,
         transactions: &Transactions,
+        shard: Shard,
         inserts_of: fn(&WrittenFacts) -> &[FactRef],
     ) -> [Writes; 2] {
         let (mut by_subject, mut by_object, mut numbering) = (Vec::new(), Vec::new(), Numbering::default());
@@ -83,7 +85,8 @@ impl Writes {
             };
             // The facts of a subject are neighbours.
             let mut subject = None;
-            for (fact, insert) in deletes.chain(inserts) {
+            let is_own = |(fact, _): &(&FactRef, bool)| shard.has(transaction.points[fact.subject as usize]);
+            for (fact, insert) in deletes.chain(inserts).filter(is_own) {
                 subject = subject.filter(|(last, _)| *last == fact.subject);
                 let (_, of_subject) =
                     *subject.get_or_insert_with(|| (fact.subject, range(Space::Subject, fact.subject)));

@@ -180,6 +180,7 @@ impl Counting<'_> {
             objects: None,
             graphs,
             is_merged: self.is_merged,
+            extent: None,
         };
         let (mut facts, mut count) = (facts::read(self.data, self.ids.key_terms(), read), 0);
         while let Some(page) = facts.try_next().await? {

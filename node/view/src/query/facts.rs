@@ -3,12 +3,13 @@
 //! If graphs are merged, each triple is returned once. The graph is then the last column, so the facts of a triple are
 //! neighbours within a table. A fact of a later table is returned only if no earlier one has its triple.
 
+use super::extents::{table_at, whole_triples};
 use super::route::Route;
 use super::table::TableReader;
 use super::{Result, ViewData, value_orders};
 use async_fn_stream::try_fn_stream;
-use beam_engine::{FactPage, Facts, KeyTerms, Read};
-use beam_segments::{Order, Table};
+use beam_engine::{Extent, FactPage, Facts, KeyTerms, Read};
+use beam_segments::Order;
 use beam_store::StorageError;
 use beam_wire::TermId;
 use beam_wire::env::Size;
@@ -22,7 +23,10 @@ const GROWTH: usize = 8;
 
 pub fn read<'a>(data: &'a ViewData, ids: KeyTerms<'a>, mut read: Read) -> BoxStream<'a, Result<FactPage>> {
     Box::pin(try_fn_stream(move |out| async move {
-        if read.objects.is_some() && !read.by_object {
+        if read.extent.is_some() {
+            // An extent has only wanted objects.
+            read.objects = None;
+        } else if read.objects.is_some() && !read.by_object {
             Box::pin(value_orders::narrow(data, ids, &mut read)).await?;
         }
         let (route, mut picker) = Route::of(data, ids, &read)?;
@@ -31,7 +35,10 @@ pub fn read<'a>(data: &'a ViewData, ids: KeyTerms<'a>, mut read: Read) -> BoxStr
             None => Ok(page),
         };
 
-        let mut reader = Reader::new(data, &route, 0..data.numbering.layers.len());
+        let mut reader = match &read.extent {
+            Some(extent) => data.checked(Reader::of_extent(data, &route, extent))?,
+            None => Reader::new(data, &route, 0..data.numbering.layers.len()),
+        };
         while let Some(numbered) = data.checked(reader.next_page())? {
             out.emit(picked(FactPage { numbered, others: Vec::new() })?).await;
         }
@@ -62,6 +69,24 @@ impl<'a> Reader<'a> {
     pub fn new(data: &'a ViewData, route: &'a Route<'a>, layers: Range<usize>) -> Reader<'a> {
         let rows_max = (FIRST_ROWS * route.keys.len().max(1)).min(data.snapshot.sizes().get(Size::ReadRows));
         Reader { data, route, tables: 2 * layers.start..2 * layers.end, current: None, finished: Vec::new(), rows_max }
+    }
+
+    /// Reads only a part of an extent.
+    fn of_extent(data: &'a ViewData, route: &'a Route<'a>, extent: &Extent) -> std::result::Result<Self, StorageError> {
+        let open = |number: usize| TableReader::open(data, route, number / 2, table_at(number, route.order));
+        let mut reader =
+            Reader { rows_max: data.snapshot.sizes().get(Size::ReadRows), ..Reader::new(data, route, 0..0) };
+        let mut rows = extent.rows.clone();
+        if route.is_merged {
+            reader.finished = (0..extent.table)
+                .filter_map(|number| open(number).transpose())
+                .collect::<std::result::Result<_, _>>()?;
+            let segment = data.numbering.layers[extent.table / 2].segment();
+            rows = whole_triples(segment, table_at(extent.table, route.order), rows)?;
+        }
+        reader.rows_max = reader.rows_max.min((rows.end - rows.start) as usize + FIRST_ROWS);
+        reader.current = open(extent.table)?.map(|table| table.within(rows));
+        Ok(reader)
     }
 
     /// The facts of a bounded number of rows, which may be none. None at the end.
@@ -98,8 +123,7 @@ impl<'a> Reader<'a> {
         while self.current.is_none()
             && let Some(number) = self.tables.next()
         {
-            let table = [Table::Live, Table::Past][number % 2](self.route.order);
-            self.current = TableReader::open(self.data, self.route, number / 2, table)?;
+            self.current = TableReader::open(self.data, self.route, number / 2, table_at(number, self.route.order))?;
         }
         Ok(self.current.take())
     }

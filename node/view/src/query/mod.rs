@@ -5,6 +5,7 @@
 
 mod changes;
 mod counts;
+mod extents;
 mod facts;
 mod graphs;
 mod indexed;
@@ -30,10 +31,10 @@ use crate::lookup::{LookupError, check_version};
 use crate::serve::service::ViewService;
 use crate::verdicts::WriteHistory;
 use beam_engine::{
-    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, FactPage, GraphSizes, Id, IdRange, IdSet, Ids, Indexed,
-    Indexes, KeyTerms, ListScan, Property, Proposed, QueryError, Read, Statistics, ValueOrder, centres_of,
+    ALL_ID_PREFIXES, Clears, Data, Dictionary, EncodedTerms, Extent, FactPage, GraphSizes, Id, IdRange, IdSet, Ids,
+    Indexed, Indexes, KeyTerms, ListScan, Property, Proposed, QueryError, Read, Statistics, ValueOrder, centres_of,
 };
-use beam_segments::{Order, Segment};
+use beam_segments::Order;
 use beam_store::{Frequent, Selection, Snapshot, StorageError, facts_at};
 use beam_wire::env::Control;
 use beam_wire::fact::Pattern;
@@ -215,9 +216,18 @@ impl Dictionary for ViewData {
 
     fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>> {
         let mut pages_left = ids.len().div_ceil(IDS_PER_DIGESTED_PAGE).min(DIGESTED_PAGES_MAX);
-        let mut digest =
-            |(segment, local): (&Segment, u32)| self.checked(segment.digest(local, derive, &mut pages_left));
-        ids.iter().map(|id| self.numbering.place(*id).map_or(Ok(None), &mut digest)).collect()
+        let mut digests = Vec::with_capacity(ids.len());
+        let layer_of = |id: Id| self.numbering.layers.partition_point(|layer| layer.end() <= id);
+        for ids in ids.chunk_by(|a, b| layer_of(*a) == layer_of(*b)) {
+            match self.numbering.layers.get(layer_of(ids[0])) {
+                Some(layer) => {
+                    let locals = ids.iter().map(|id| id - layer.first);
+                    self.checked(layer.segment().digests(locals, derive, &mut pages_left, &mut digests))?;
+                }
+                None => digests.resize(digests.len() + ids.len(), None),
+            }
+        }
+        Ok(digests)
     }
 }
 
@@ -228,6 +238,10 @@ impl Data for ViewData {
 
     fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
         facts::read(self, ids, read)
+    }
+
+    fn extents<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxFuture<'a, Result<Option<Vec<Extent>>>> {
+        extents::find(self, ids, read).boxed()
     }
 
     fn is_same_at(&self, other: LogIndex, paths: &[u64], clears: Clears) -> bool {

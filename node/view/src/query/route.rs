@@ -38,7 +38,7 @@ impl<'a> Route<'a> {
                 route.length + route.compared.iter().len() < read.given.iter().filter(|is_given| **is_given).count();
             return Ok((route, has_more.then(|| Picker::new(read, false)).flatten()));
         }
-        if cheaper_graphs(data, ids, read)?.is_some() {
+        if read.extent.is_none() && cheaper_graphs(data, ids, read)?.is_some() {
             let route = by_keys(Order::Gspo);
             let picker = Picker::new(read, route.is_merged);
             return Ok((Route { keys: Vec::new(), length: 1, is_merged: false, ..route }, picker));

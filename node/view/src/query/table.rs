@@ -128,6 +128,11 @@ impl<'a> TableReader<'a> {
         Ok(Some(TableReader { position, blocks, keys: keys.into_iter(), is_within_key: false, swept, rows }))
     }
 
+    /// Reads only the rows at some positions.
+    pub fn within(self, rows: Range<u64>) -> Self {
+        TableReader { blocks: self.blocks.within(rows), ..self }
+    }
+
     /// Adds facts until it has read so many rows. Returns their number, which is lower only at the end.
     pub fn read(&mut self, facts: &mut Facts, rows_max: usize) -> Result<usize> {
         if self.swept.is_some() {
@@ -390,7 +395,7 @@ fn are_dense(RowFilter { data, route, segment, .. }: &RowFilter<'_>, table: Tabl
 }
 
 /// The keys of a route whose terms the layer at a position has, ascending.
-fn local_keys(data: &ViewData, route: &Route<'_>, position: usize) -> Result<Vec<[Id; 4]>> {
+pub fn local_keys(data: &ViewData, route: &Route<'_>, position: usize) -> Result<Vec<[Id; 4]>> {
     let layer = &data.numbering.layers[position];
     if route.order == Order::Gspo {
         return Ok(graph_ids(layer.segment(), route.graphs)?.into_iter().map(|graph| [graph, 0, 0, 0]).collect());

@@ -34,6 +34,8 @@ use tokio::time::Instant;
 
 /// Pauses of the engine and items in a slice.
 const STEPS: usize = 12;
+/// A slice also ends after so long, as it does with each shift of a query that has several threads.
+const SLICE_TIME_MAX: Duration = Duration::from_millis(15);
 
 /// The first slice, by which the view's latency is judged, ends at the first pause, or with an item of this size.
 const FIRST_BYTES: usize = 16 << 10;
@@ -291,7 +293,7 @@ impl ViewService {
         let scratch = ScratchSpace { directory: self.store.directory().into(), budget: self.store.budget().clone() };
         let pool = self.pool.charging(self.store.database(), tenant);
         let limits = Limits { resources: Resources { pool, scratch: Some(scratch), ..limits.resources }, ..limits };
-        Options { cores: self.cores.clone(), ..Options::new(&self.env, limits) }
+        Options { cores: self.store.cores().clone(), ..Options::new(&self.env, limits) }
     }
 
     /// For a query that may be parked: it must not own the cursors that own it.
@@ -368,9 +370,10 @@ impl<T: Item> Slices<T> {
     ) -> Result<Option<Vec<T>>, CallError> {
         let Some(mut work) = self.work.take() else { return Ok(None) };
         let is_first = self.returned_at.is_none();
-        let cores = service.cores.clone();
+        let (cores, env) = (service.store.cores().clone(), service.env.clone());
         let slice = move || {
             let _core = cores.occupy();
+            let end = (!is_first).then(|| env.now() + SLICE_TIME_MAX);
             let mut items = Vec::new();
             for _ in 0..STEPS {
                 match work.poll_next_unpin(&mut Context::from_waker(Waker::noop())) {
@@ -380,6 +383,9 @@ impl<T: Item> Slices<T> {
                     Poll::Pending => {}
                 }
                 if is_first && items.last().is_some_and(|item| item.bytes() >= FIRST_BYTES) {
+                    break;
+                }
+                if end.is_some_and(|end| env.now() >= end) {
                     break;
                 }
             }

@@ -12,7 +12,7 @@ use crate::lookup::{LookupError, SharedState};
 use crate::query::{Counts, Estimates, LiveLists};
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
-use beam_engine::{Cores, Pool};
+use beam_engine::Pool;
 use beam_quarantine::{Guard, Thread};
 use beam_store::{HeldRanges, Store};
 use beam_wire::Name;
@@ -61,8 +61,6 @@ pub struct Parts {
     pub leases: Leases,
     /// The memory of all queries.
     pub pool: Pool,
-    /// The cores that they share.
-    pub cores: Cores,
     /// What queries are planned by.
     pub statistics: Estimates,
     /// What queries have counted.
@@ -94,7 +92,6 @@ impl ViewService {
         let crowding = Arc::new(Crowding::new(env.cores()));
         let scan = SharedScan::new(env.clone(), store.clone(), status.clone(), options.copy_bytes_per_second);
         let parts = Parts {
-            cores: Cores::of(&env),
             env,
             shared,
             status,

@@ -47,6 +47,19 @@ impl Target {
     }
 }
 
+/// A command within the limits of all formats, and the ids of its term table.
+pub struct Decoded(Command, Vec<TermId>);
+
+impl Decoded {
+    /// None unless the body is such a command. It depends on no state, so any thread may call it at any time.
+    pub fn of(body: &[u8]) -> Option<Decoded> {
+        if Command::has_too_many_triple_terms(body) {
+            return None;
+        }
+        Command::decode_with_ids(body).ok().map(|(command, ids)| Decoded(command, ids))
+    }
+}
+
 /// The state that verdicts are made from.
 pub struct VerdictState {
     judged: LogIndex,
@@ -194,17 +207,34 @@ impl VerdictState {
     /// # Panics
     /// If `index` does not follow the last one judged.
     pub fn judge(&mut self, index: LogIndex, entry: &Entry, stored: &dyn StoredParts) -> Result<Judged, JudgeError> {
+        self.judge_decoded(index, entry, None, stored)
+    }
+
+    /// The same, if its command may be decoded already.
+    pub fn judge_decoded(
+        &mut self,
+        index: LogIndex,
+        entry: &Entry,
+        decoded: Option<Decoded>,
+        stored: &dyn StoredParts,
+    ) -> Result<Judged, JudgeError> {
         assert_eq!(index, self.judged.next(), "entries are judged in order");
         let judged = match entry {
             Entry::Skip => Judged::NoData,
-            Entry::Data { body, .. } => self.judge_body(index, body, stored)?,
+            Entry::Data { body, .. } => self.judge_body(index, body, decoded, stored)?,
         };
         self.judged = index;
         self.drop_expired();
         Ok(judged)
     }
 
-    fn judge_body(&mut self, index: LogIndex, body: &[u8], stored: &dyn StoredParts) -> Result<Judged, JudgeError> {
+    fn judge_body(
+        &mut self,
+        index: LogIndex,
+        body: &[u8],
+        decoded: Option<Decoded>,
+        stored: &dyn StoredParts,
+    ) -> Result<Judged, JudgeError> {
         let rejected = |rejection| Ok(Judged::Refused(Verdict::Rejected(rejection)));
         let in_force = self.format_in_force();
         match Command::format_of(body) {
@@ -222,11 +252,13 @@ impl VerdictState {
             return rejected(Rejection::Malformed);
         }
         let has_limits = in_force >= LIMITS_FORMAT;
-        if has_limits && Command::has_too_many_triple_terms(body) {
+        if has_limits && decoded.is_none() && Command::has_too_many_triple_terms(body) {
             return rejected(Rejection::Malformed);
         }
         // This program reads the format: otherwise it would have stopped when that was put in force.
-        let Ok((command, ids)) = Command::decode_with_ids(body) else { return rejected(Rejection::Malformed) };
+        let decoded =
+            decoded.map_or_else(|| Command::decode_with_ids(body), |Decoded(command, ids)| Ok((command, ids)));
+        let Ok((command, ids)) = decoded else { return rejected(Rejection::Malformed) };
         match (command, &self.rules) {
             (Command::Genesis(_), Some(_)) => rejected(Rejection::SecondGenesis),
             (Command::Genesis(genesis), None) => Ok(self.initialize(index, genesis)?),

@@ -44,7 +44,7 @@ mod parts;
 mod timeline;
 mod write_history;
 
-pub(crate) use judge::VerdictState;
+pub(crate) use judge::{Decoded, VerdictState};
 pub(crate) use judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
 pub(crate) use parts::{Joined, Owner, Reading, StoredParts, read_part};
 pub(crate) use timeline::Timeline;

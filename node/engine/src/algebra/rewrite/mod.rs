@@ -117,8 +117,8 @@ listed! {
         OrderedScan,
         /// `?s ?p ?o` is read one predicate at a time if the distinct terms of each are counted, so that only one group is in memory.
         ByPredicate,
-        /// A large join in a view runs on its idle cores, too.
-        IdleCores,
+        /// A view divides large work into tasks, which its idle cores take, too.
+        Morsels,
         /// CONTAINS, STRSTARTS, STRENDS and REGEX add the candidates of a text index, so that the join can look them up.
         TextFilters,
         /// A pattern whose objects must meet a geometry, or be near it, reads only the objects that a spatial index proposes.

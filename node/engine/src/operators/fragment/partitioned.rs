@@ -24,7 +24,6 @@ use beam_wire::message::query::Piece;
 use beam_wire::message::request::{FragmentReply, PartialOptions};
 use bytes::Bytes;
 use futures::TryStreamExt;
-use std::sync::atomic::Ordering::Relaxed;
 
 impl Partitioned {
     /// Lets each view send only its first rows in an order.
@@ -73,7 +72,7 @@ impl Partitioned {
             let mut inputs_of_plan = Vec::from_iter(replies.is_none().then_some(bindings));
 
             for reply in replies.unwrap_or_default() {
-                cx.state.facts.fetch_add(reply.rows as u64, Relaxed);
+                cx.count_facts(reply.rows);
                 cx.work(reply.rows).await;
                 match spool.take(reply)? {
                     FragmentReply::Rows(chunk) => out.emit(decode(cx, chunk.rows, &Batch::of(1), &self.columns)?).await,

@@ -99,7 +99,7 @@ impl<'a> Star<'a> {
                 self.filters.iter().map(|filter| filter.step).collect(),
             );
             let key = TableKey { origin, on, vars: vars.clone() };
-            let table = cx.state.kept.table_state(&key);
+            let table = cx.table_state(&key);
             let may_read_more = self.limit.is_none() && self.centre == SUBJECT;
             let sent = (!matches!(table, TableState::Built))
                 .then(|| self.first.keys_to_send(cx, &batch, &key.on, may_read_more));
@@ -116,8 +116,8 @@ impl<'a> Star<'a> {
             if let Some(table) = table {
                 return Ok(table.join(cx, batch, needed));
             }
-            let input = Table::new(batch, &key.on);
-            cx.state.kept.spend(key, situation.table_costs());
+            let input = Table::new(cx, batch, &key.on);
+            cx.experience().spend(&key, situation.table_costs());
             Ok(join_with(cx, self.matches(cx, sent.unwrap_or_else(|| input.keys()), vars), input, needed))
         })
     }
@@ -328,7 +328,7 @@ impl<'a> Request<'a> {
                 continue;
             };
             let rows = replies.iter().map(|reply| reply.rows).sum();
-            cx.state.facts.fetch_add(rows as u64, Relaxed);
+            cx.count_facts(rows);
             if self.keys.is_unit() {
                 cx.state.kept.note_scan(rows);
             }

@@ -229,7 +229,7 @@ async fn in_index(cx: Cx<'_>, mut search: Search) -> Result<Option<Vec<Hit>>> {
             }
         }
         if search.statistics.replace(statistics).is_some() {
-            cx.state.facts.fetch_add(hits.len() as u64, std::sync::atomic::Ordering::Relaxed);
+            cx.count_facts(hits.len());
             return Ok(Some(hits));
         }
     }

@@ -13,7 +13,6 @@ use beam_wire::graphs::Graphs;
 use beam_wire::message::search::{Hit, Search, TextStatistics};
 use beam_wire::{Fact, TermId};
 use futures::TryStreamExt;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The work of analyzing a byte, in nanoseconds, and as much again for so many words of the query.
 const BYTE_STEPS: usize = 10;
@@ -31,6 +30,7 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
         objects: Some([IdRange::literals()].into_iter().collect()),
         graphs: Graphs::from_ids(search.graphs.clone()),
         is_merged: false,
+        extent: None,
     };
     let mut releaser = Releaser::start(cx);
     let mut statistics = TextStatistics::default();
@@ -39,7 +39,7 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
     let mut meter = outer.meter("the hits of text:query");
     let mut facts = cx.ids.read(cx.data, read);
     while let Some([subjects, _, objects, graphs]) = facts.try_next().await? {
-        outer.state.facts.fetch_add(objects.len() as u64, Relaxed);
+        outer.count_facts(objects.len());
         let [subject, object, graph] = [KEY, KEY + 1, KEY + 2];
         let batch = Batch::of(objects.len()).with(subject, subjects).with(object, objects).with(graph, graphs);
         let batch = cx.filter_by_kind(batch, object, TermId::is_literal)?;

@@ -104,7 +104,7 @@ impl RowProvider for Service {
     }
 
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
-        let by_endpoint = Table::new(input.keys(), &(&self.needs() | &(&self.witnesses() & input.on())));
+        let by_endpoint = Table::new(cx, input.keys(), &(&self.needs() | &(&self.witnesses() & input.on())));
         Box::pin(try_fn_stream(move |out| async move {
             let endpoints = by_endpoint.keys();
             for number in 0..endpoints.len {

@@ -13,7 +13,6 @@ use beam_wire::TermId;
 use beam_wire::env::Size;
 use beam_wire::graphs::Graphs;
 use beam_wire::message::query::{AdjacencyLists, Traversal};
-use std::sync::atomic::Ordering::Relaxed;
 
 impl Traversed {
     /// Asks views in turn, until all lists are there or a limit is reached.
@@ -71,7 +70,7 @@ impl State {
             for (position, length) in reply.lists {
                 let key = ids.next().and_then(|node| automaton.key(position as usize, node));
                 lists.insert(key.expect("the reply was checked"), ids.by_ref().take(length as usize));
-                cx.state.facts.fetch_add(length.into(), Relaxed);
+                cx.count_facts(length as usize);
             }
         }
         // A view leaves out what is too large for it.

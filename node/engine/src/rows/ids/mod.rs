@@ -154,6 +154,16 @@ impl<'a> Ids<'a> {
         Ok(ids.iter().map(|id| set.contains(*id)).collect())
     }
 
+    /// Whether some ids are the same however many threads run the query. Only a view has several.
+    pub(crate) fn are_stable(&self, ids: &[Id]) -> bool {
+        self.dictionary.is_none() || !self.has_own(ids)
+    }
+
+    /// The lowest id that the dictionary lacks.
+    pub(crate) fn first_own(&self) -> Id {
+        self.first_own
+    }
+
     fn has_own(&self, ids: &[Id]) -> bool {
         ids.iter().fold(false, |any, id| any | (self.first_own..UNBOUND).contains(id))
     }

@@ -8,14 +8,15 @@ use crate::algebra::rewrite::Optimization;
 use crate::compile::{Compiled, compile};
 use crate::context::centre::Centre;
 use crate::context::streams::coalesce;
-use crate::context::{Context, Cx, Options};
+use crate::context::{Context, Cx, Options, Shared};
 use crate::data::Data;
 use crate::data::dataset::Dataset;
 use crate::data::site::Site;
 use crate::limits::bloom;
 use crate::operators::fragment::encode::encode;
+use crate::operators::parallel::Stage;
 use crate::plan::{Aggregation, Modifier, Node};
-use crate::rows::batch::{Batch, KEY, Rows, UNDECIDED, Var, WEIGHT};
+use crate::rows::batch::{Batch, KEY, Rows, UNDECIDED, Var, WEIGHT, later};
 use crate::rows::bits::Bits;
 use crate::rows::keys::KeySet;
 use crate::{QueryError, Result};
@@ -24,8 +25,8 @@ use beam_wire::message::fragment::FragmentRows;
 use beam_wire::message::query::Piece;
 use beam_wire::message::request::{FragmentReply, FragmentRequest};
 use beam_wire::{CallError, Code, TermId};
-use futures::stream::{BoxStream, StreamExt, TryStreamExt};
-use reduce::reduce;
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use reduce::Partials;
 use select::send_select;
 
 /// Runs a fragment. `data` has only the centres of its id range and partition.
@@ -49,9 +50,10 @@ pub fn execute_fragment<'a>(
         }
         cx.setup.reads_all = request.wanted.limit.is_none();
 
-        if let Some(centre) = &mut cx.setup.centre {
+        let Shared { setup, ids, .. } = &mut *cx;
+        if let Some(centre) = &mut setup.centre {
             let left_out = left_out(data, &compiled, piece, &centre.name);
-            centre.left_out = cx.ids.number(left_out.iter().copied())?;
+            centre.left_out = ids.number(left_out.iter().copied())?;
             centre.left_out.sort_unstable();
             if !left_out.is_empty() {
                 out.emit(FragmentReply::LeftOut(left_out)).await;
@@ -85,7 +87,8 @@ fn key_column(piece: &Piece, column: usize) -> impl Iterator<Item = TermId> {
 
 async fn send_star(cx: Cx<'_>, compiled: &Compiled, request: &FragmentRequest, out: &Out) -> Result<()> {
     let output = Output::of(compiled, request)?;
-    let mut rows = output.rows(cx, &compiled.root, bindings(cx, compiled, &request.fragment)?);
+    let partials = (output.is_counted && cx.setup.reads_all).then(|| Partials::new(output.vars(), &output.aggregates));
+    let mut rows = output.rows(cx, &compiled.root, partials.as_ref(), bindings(cx, compiled, &request.fragment)?);
     let mut missing = request.wanted.limit.map_or(usize::MAX, |limit| limit as usize);
     while missing > 0
         && let Some(batch) = rows.try_next().await?
@@ -135,6 +138,36 @@ struct Output<'a> {
     is_counted: bool,
 }
 
+/// What the thread that has found a batch does with it.
+#[derive(Clone, Copy)]
+struct Preparation<'a> {
+    filters: &'a [(Var, &'a [u8])],
+    /// None unless all rows are counted.
+    partials: Option<&'a Partials<'a>>,
+}
+
+impl Stage for Preparation<'_> {
+    type Output = Batch;
+
+    fn row_weight(self) -> usize {
+        self.filters.len() + self.partials.map_or(0, Partials::row_weight)
+    }
+
+    fn run<'m>(self, cx: Cx<'m>, batch: Batch) -> Rows<'m>
+    where
+        Self: 'm,
+    {
+        later(async move {
+            let batch = without_filtered(cx, batch, self.filters)?;
+            let batches = match self.partials {
+                Some(partials) => partials.of_batch(cx, batch).await?,
+                None => vec![batch],
+            };
+            Ok(stream::iter(batches).map(Ok).boxed())
+        })
+    }
+}
+
 impl<'a> Output<'a> {
     fn of(compiled: &'a Compiled, request: &'a FragmentRequest) -> Result<Output<'a>> {
         let vars = |names: &[String]| names.iter().map(|name| var_of(compiled, name)).collect::<Result<Vec<Var>>>();
@@ -152,28 +185,33 @@ impl<'a> Output<'a> {
         })
     }
 
-    fn rows(&'a self, cx: Cx<'a>, root: &'a Node, bindings: Batch) -> Rows<'a> {
-        let decided: Bits = self.returned.iter().copied().chain([KEY]).collect();
-        let undecided: Bits = self.columns(true).into_iter().chain([KEY, UNDECIDED]).collect();
-        let mut needed = if self.is_counted { undecided.with(WEIGHT) } else { undecided.clone() };
+    /// The variables of the decided rows, and those of the undecided ones.
+    fn vars(&self) -> [Bits; 2] {
+        let decided = self.returned.iter().copied().chain([KEY]).collect();
+        [decided, self.columns(true).into_iter().chain([KEY, UNDECIDED]).collect()]
+    }
+
+    fn rows(&'a self, cx: Cx<'a>, root: &'a Node, partials: Option<&'a Partials<'a>>, bindings: Batch) -> Rows<'a> {
+        let [decided, undecided] = self.vars();
+        let mut needed = if self.is_counted { undecided.with(WEIGHT) } else { undecided };
         self.aggregates.iter().for_each(|aggregation| needed |= &aggregation.reads());
+        let stage = Preparation { filters: &self.filters, partials };
         let consume = |rows: Rows<'a>| {
-            let rows = rows.map(move |batch| without_filtered(cx, batch?, &self.filters)).boxed();
-            let rows = match self.is_counted {
-                true if !cx.setup.reads_all => distinct(rows, &decided),
-                true => reduce(cx, rows, [decided, undecided], &self.aggregates),
-                false => rows,
+            let rows = match partials {
+                Some(partials) => partials.merge(cx, rows),
+                None if self.is_counted => distinct(rows, &decided),
+                None => rows,
             };
             coalesce(cx, rows, if cx.setup.reads_all { cx.full_rows() } else { 1 })
         };
         match root {
             Node::Modified { input, modifier: modifier @ Modifier::Group(_), .. } if self.returned.is_empty() => {
-                input.run_for(cx, modifier, bindings, &needed, consume)
+                input.run_for(cx, modifier, bindings, &needed, stage, consume)
             }
             Node::Modified { input, modifier: Modifier::Group(_), .. } => {
-                input.run_into(cx, bindings, &needed, consume)
+                input.run_into(cx, bindings, &needed, stage, consume)
             }
-            _ => root.run_into(cx, bindings, &needed, consume),
+            _ => root.run_into(cx, bindings, &needed, stage, consume),
         }
     }
 

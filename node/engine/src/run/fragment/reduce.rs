@@ -1,184 +1,234 @@
-//! Partial aggregation in a view: rows that agree in the returned variables are sent once, with their count as the weight.
+//! Partial aggregation for an api node: rows that agree in the returned variables are sent once, with their count as the weight.
 //!
-//! With aggregates, a group of `n` rows becomes two. The first has the sum, and the second has 0 and the weight `n - 1`. Both have the
+//! The groups are those of any [table](GroupTable). This module decides which rows a view can add to them, and gives them their
+//! form on the wire. A group of `n` rows becomes two. The first has the sum, and the second has 0 and the weight `n - 1`. Both have the
 //! minimum and the maximum. So SUM, AVG and COUNT of these two rows are those of the group, also after further joins have repeated
 //! them. A row with a value that cannot be added or compared here is undecided.
 
-use crate::Result;
 use crate::context::Cx;
-use crate::plan::expression::LACKING;
+use crate::operators::group::table::GroupTable;
+use crate::operators::keys_repeat;
+use crate::operators::parallel::division::SLOW_ROW_WEIGHT;
+use crate::plan::expression::{Expression, LACKING};
 use crate::plan::{Aggregation, Function};
-use crate::rows::batch::{Batch, Rows, UNDECIDED};
+use crate::rows::batch::{Batch, Rows, UNDECIDED, WEIGHT};
 use crate::rows::bits::Bits;
-use crate::rows::ids::{Id, UNBOUND};
-use crate::rows::keys::{Inserted, KeySet};
-use crate::rows::values::Scalar;
-use async_fn_stream::try_fn_stream;
+use crate::rows::ids::UNBOUND;
+use crate::rows::values::{FRACTION_DIGITS, Scalar};
+use crate::{QueryError, Result};
+use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_wire::term::InlineValue;
 use futures::TryStreamExt;
 
 /// Groups are sent when there are this many batches of them. The api node adds up their parts.
 const BATCHES_MAX: usize = 8;
+/// Smaller sums certainly fit into an id, which is all that the api node gets of them.
+const DECIMAL_SUM_MAX: f64 = 9e16;
+const INTEGER_SUM_MAX: f64 = 1e37;
 
-/// `vars` are those of the decided rows, and those of the undecided ones.
-pub fn reduce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, vars: [Bits; 2], aggregates: &'a [&'a Aggregation]) -> Rows<'a> {
-    Box::pin(try_fn_stream(move |out| async move {
-        let mut decided = Groups::new(&vars[0], aggregates);
-        let mut undecided = Groups::new(&vars[1].with(UNDECIDED), &[]);
-        let mut held = cx.resources.memory.for_buffer().hold("its groups");
-        let mut is_last = false;
-        while !is_last {
-            let next = rows.try_next().await?;
-            is_last = next.is_none();
-            let [own, mut others] = next.unwrap_or_default().by_decision();
-            others.append(decided.add(cx, own).await?.undecided(|_| true));
-            undecided.add(cx, others).await?;
-            held.resize(decided.bytes() + undecided.bytes())?;
-            for groups in [&mut decided, &mut undecided] {
-                if is_last || groups.is_due(cx) || !held.memory().can_spare(0) {
-                    for weighted in groups.take(cx)? {
-                        for batch in weighted.chunks(cx.full_rows()) {
-                            out.emit(batch).await;
-                        }
-                    }
-                }
-            }
-        }
-        Ok(())
-    }))
+/// The groups of one fragment.
+pub struct Partials<'a> {
+    /// The variables of the decided rows, and those of the undecided ones.
+    vars: [Bits; 2],
+    aggregates: &'a [&'a Aggregation],
+    /// `COUNT(*)`, which becomes the weight.
+    rows: Aggregation,
 }
 
+impl<'a> Partials<'a> {
+    pub fn new(vars: [Bits; 2], aggregates: &'a [&'a Aggregation]) -> Partials<'a> {
+        let rows =
+            Aggregation { function: Function::Count, argument: None, partial: None, distinct: None, result: WEIGHT };
+        Partials { vars, aggregates, rows }
+    }
+
+    /// See [`Stage::row_weight`](crate::operators::parallel::Stage::row_weight).
+    pub fn row_weight(&self) -> usize {
+        let is_slow = |aggregation: &&Aggregation| aggregation.argument.as_ref().is_some_and(Expression::is_slow);
+        if self.aggregates.iter().any(is_slow) { SLOW_ROW_WEIGHT } else { 1 + self.aggregates.len() }
+    }
+
+    /// The decided rows of a batch, as partial rows if that makes them fewer, and then its undecided rows.
+    pub async fn of_batch(&self, cx: Cx<'_>, batch: Batch) -> Result<Vec<Batch>> {
+        let [own, mut undecided] = batch.by_decision();
+        let (mut decided, refused) = self.evaluate(cx, own).await?;
+        undecided.append(refused.undecided(|_| true));
+        if decided.len as f64 >= cx.few_rows() && keys_repeat(cx, &decided, &self.vars[0]) {
+            decided = GroupTable::reduce(cx, &self.vars[0], self.with_count(self.aggregates), decided).await?;
+        }
+        Ok([decided, undecided].into_iter().filter(|batch| batch.len > 0).collect())
+    }
+
+    /// The rows that all aggregates can take, with their arguments, and the other rows.
+    async fn evaluate(&self, cx: Cx<'_>, batch: Batch) -> Result<(Batch, Batch)> {
+        if self.aggregates.is_empty() || batch.len == 0 {
+            return Ok((batch, Batch::default()));
+        }
+        let mut evaluated = batch.clone().keep(&self.vars[0].with(WEIGHT));
+        let mut is_taken = vec![true; batch.len];
+        for aggregation in self.aggregates {
+            let are_known: Vec<bool>;
+            if let Function::Count = aggregation.function {
+                let ids = aggregation.ids(cx, &batch).await?;
+                are_known = ids.iter().map(|id| *id != LACKING).collect();
+                evaluated = aggregation.with_terms(evaluated, ids);
+            } else if aggregation.function.extreme().is_some() {
+                let mut ids = aggregation.ids(cx, &batch).await?;
+                ids.iter_mut().filter(|id| **id == LACKING).for_each(|id| *id = UNBOUND);
+                are_known = cx.values(&ids).await?.into_iter().map(|value| value.order(value).is_some()).collect();
+                evaluated = aggregation.with_terms(evaluated, ids);
+            } else {
+                let values = aggregation.values(cx, &batch).await?;
+                let mut size = Magnitude::default();
+                are_known =
+                    values.iter().zip(batch.weights()).map(|(value, weight)| size.takes(*value, weight)).collect();
+                evaluated = aggregation.with_values(evaluated, &values);
+            }
+            is_taken.iter_mut().zip(are_known).for_each(|(is_taken, is_known)| *is_taken &= is_known);
+            cx.work(batch.len / 4).await;
+        }
+        Ok((evaluated.filter(|row| is_taken[row]), batch.filter(|row| !is_taken[row])))
+    }
+
+    fn with_count<'s>(&'s self, aggregates: &[&'s Aggregation]) -> Vec<&'s Aggregation> {
+        [aggregates, &[&self.rows]].concat()
+    }
+
+    /// Merges the results of [`Partials::of_batch`], and returns the rows to send.
+    pub fn merge(&'a self, cx: Cx<'a>, mut batches: Rows<'a>) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let mut decided = Groups::new(cx, self, &self.vars[0], self.aggregates);
+            let mut undecided = Groups::new(cx, self, &self.vars[1], &[]);
+            while let Some(batch) = batches.try_next().await? {
+                let groups = if batch.get(UNDECIDED).is_some() { &mut undecided } else { &mut decided };
+                groups.add(cx, batch, &out).await?;
+            }
+            decided.send(cx, &out).await?;
+            undecided.send(cx, &out).await
+        }))
+    }
+}
+
+/// The total of the exact numbers in some sums, without their signs. While that fits into an id, so does each of the sums.
+#[derive(Clone, Copy, Default)]
+struct Magnitude {
+    total: f64,
+    has_decimals: bool,
+}
+
+impl Magnitude {
+    /// Adds a number so many times. Returns false if it is no number, or if the total would be too large.
+    #[inline]
+    fn takes(&mut self, value: Scalar, times: u32) -> bool {
+        let (size, is_decimal) = match value {
+            Scalar::Value(InlineValue::Integer(number)) => match i64::try_from(number) {
+                Ok(small) => (small as f64, false),
+                Err(_) => (number as f64, false),
+            },
+            Scalar::Value(InlineValue::Decimal(_, ..=FRACTION_DIGITS)) => (value.to_double().unwrap_or(f64::MAX), true),
+            Scalar::Value(InlineValue::Float(_) | InlineValue::Double(_)) => return true,
+            _ => return false,
+        };
+        let next = Magnitude {
+            total: self.total + size.abs() * f64::from(times),
+            has_decimals: self.has_decimals | is_decimal,
+        };
+        let fits = next.total < if next.has_decimals { DECIMAL_SUM_MAX } else { INTEGER_SUM_MAX };
+        if fits {
+            *self = next;
+        }
+        fits
+    }
+}
+
+/// The groups that have not been sent yet.
 struct Groups<'a> {
-    vars: Bits,
+    partials: &'a Partials<'a>,
+    vars: &'a Bits,
     aggregates: &'a [&'a Aggregation],
-    keys: KeySet,
-    /// A row for each group.
-    rows: Batch,
-    counts: Vec<u64>,
-    /// For each group, a part of each aggregate.
-    parts: Vec<Part>,
-    /// The rows that were added.
+    table: GroupTable<'a>,
+    /// For each aggregate.
+    magnitudes: Vec<Magnitude>,
+    /// The rows that were added to the table.
     added: usize,
     /// No row came twice in a full batch, so few will. Each row is then a group.
     is_useless: bool,
 }
 
-/// A value, with its term if that is a minimum or a maximum.
-type Part = (Scalar, Id);
+type Out = TryStreamEmitter<Batch, QueryError>;
 
 impl<'a> Groups<'a> {
-    fn new(vars: &Bits, aggregates: &'a [&'a Aggregation]) -> Groups<'a> {
-        let (rows, counts, parts) = Default::default();
-        Groups {
-            vars: vars.clone(),
-            aggregates,
-            keys: KeySet::new(vars),
-            rows,
-            counts,
-            parts,
-            added: 0,
-            is_useless: false,
-        }
+    fn new(cx: Cx<'_>, partials: &'a Partials<'a>, vars: &'a Bits, aggregates: &'a [&'a Aggregation]) -> Groups<'a> {
+        let table = GroupTable::buffer(cx, vars, partials.with_count(aggregates));
+        let magnitudes = vec![Magnitude::default(); aggregates.len()];
+        Groups { partials, vars, aggregates, table, magnitudes, added: 0, is_useless: false }
     }
 
-    /// Returns the rows that it cannot aggregate.
-    async fn add(&mut self, cx: Cx<'_>, batch: Batch) -> Result<Batch> {
-        if batch.len == 0 {
-            return Ok(batch);
-        }
-        let weights = batch.weights();
+    async fn add(&mut self, cx: Cx<'_>, batch: Batch, out: &Out) -> Result<()> {
         if self.is_useless {
-            self.counts.extend(weights.into_iter().map(u64::from));
-            self.rows.append(batch.keep(&self.vars));
-            return Ok(Batch::default());
+            return self.send_rows(cx, batch, out).await;
         }
-        let Inserted { numbers: groups, firsts: new } = self.keys.insert(&batch);
-        self.rows.append(batch.gather_only(&new, &self.vars));
-        self.counts.resize(self.rows.len, 0);
+        // Each batch fits by itself.
+        if !self.takes_sums(&batch) {
+            self.send(cx, out).await?;
+            self.takes_sums(&batch);
+        }
         self.added += batch.len;
-        if self.aggregates.is_empty() {
-            groups.iter().zip(weights).for_each(|(group, weight)| self.counts[*group as usize] += u64::from(weight));
-            self.is_useless = self.added >= cx.full_rows() && self.added == self.rows.len;
-            return Ok(Batch::default());
+        self.table.add(cx, batch).await?;
+
+        self.is_useless = self.aggregates.is_empty() && self.added >= cx.full_rows() && self.added == self.table.len();
+        if self.is_useless || self.table.len() >= BATCHES_MAX * cx.full_rows() || self.table.is_short_of_memory() {
+            self.send(cx, out).await?;
         }
-        let width = self.aggregates.len();
-        self.parts.resize(self.rows.len * width, (Scalar::Unknown, UNBOUND));
-        let mut columns = Vec::new();
-        for aggregation in self.aggregates {
-            columns.push(arguments(cx, aggregation, &batch).await?);
-            cx.work(batch.len / 4).await;
-        }
-        // A row is added to all aggregates, or to none.
-        let mut next = Vec::with_capacity(width);
-        let refused = batch.rows_where(|row| {
-            let parts = &mut self.parts[groups[row] as usize * width..][..width];
-            next.clear();
-            next.extend((0..width).map_while(|i| added(self.aggregates[i], parts[i], columns[i][row], weights[row])));
-            if next.len() == width {
-                parts.copy_from_slice(&next);
-                self.counts[groups[row] as usize] += u64::from(weights[row]);
+        Ok(())
+    }
+
+    /// Counts the numbers of a batch. Returns whether the sums of the table have room for them.
+    fn takes_sums(&mut self, batch: &Batch) -> bool {
+        self.aggregates.iter().zip(&mut self.magnitudes).all(|(aggregation, magnitude)| {
+            let Some(values) = aggregation.values_in(batch) else { return true };
+            values.into_iter().zip(batch.weights()).all(|(value, weight)| magnitude.takes(value, weight))
+        })
+    }
+
+    /// Sends all groups so far.
+    async fn send(&mut self, cx: Cx<'_>, out: &Out) -> Result<()> {
+        let empty =
+            Groups { is_useless: self.is_useless, ..Groups::new(cx, self.partials, self.vars, self.aggregates) };
+        let rows = std::mem::replace(self, empty).table.into_batch(cx).await?;
+        self.send_rows(cx, rows, out).await
+    }
+
+    /// Sends partial rows. Without aggregates, they may also be plain ones.
+    async fn send_rows(&self, cx: Cx<'_>, partial: Batch, out: &Out) -> Result<()> {
+        let weights = || partial.weights().into_iter().map(u64::from).collect();
+        let mut counts = self.partials.rows.counts_in(&partial).unwrap_or_else(weights);
+        let mut rows = partial.clone().keep(self.vars);
+        if !self.aggregates.is_empty() && partial.len > 0 {
+            let mut seconds = rows.clone();
+            let zero = cx.ids.number(Scalar::integer(0).id())?[0];
+            for aggregation in self.aggregates {
+                let first = match (&aggregation.function, aggregation.counts_in(&partial)) {
+                    (Function::Count, Some(counts)) => {
+                        cx.number(counts.into_iter().map(|count| Scalar::integer(count).id()))?
+                    }
+                    _ => aggregation.ids(cx, &partial).await?,
+                };
+                let second =
+                    if aggregation.function.extreme().is_some() { first.clone() } else { vec![zero; rows.len] };
+                rows = rows.with(aggregation.result, first);
+                seconds = seconds.with(aggregation.result, second);
             }
-            next.len() < width
-        });
-        Ok(batch.gather(&refused))
-    }
-
-    fn bytes(&self) -> usize {
-        self.keys.bytes() + self.rows.bytes() + size_of_val(&*self.counts) + size_of_val(&*self.parts)
-    }
-
-    fn is_due(&self, cx: Cx<'_>) -> bool {
-        self.is_useless || self.rows.len >= BATCHES_MAX * cx.full_rows()
-    }
-
-    /// The rows for all groups so far.
-    fn take(&mut self, cx: Cx<'_>) -> Result<impl Iterator<Item = Batch> + Send + use<>> {
-        let empty = Groups { is_useless: self.is_useless, ..Groups::new(&self.vars, self.aggregates) };
-        let Groups { mut rows, counts, parts, aggregates, .. } = std::mem::replace(self, empty);
-        if aggregates.is_empty() {
-            return Ok(rows.weighted(counts));
+            rows.append(seconds);
+            let of_firsts = counts.iter().map(|count| u64::from(*count > 0));
+            counts = of_firsts.chain(counts.iter().map(|count| count.saturating_sub(1))).collect();
         }
-        let mut seconds = rows.clone();
-        let zero = cx.ids.number(Scalar::integer(0).id())?[0];
-        for (i, aggregation) in aggregates.iter().enumerate() {
-            let own = parts.iter().skip(i).step_by(aggregates.len());
-            let (first, second) = match aggregation.function.extreme() {
-                Some(_) => own.map(|(_, id)| (*id, *id)).unzip(),
-                None => (cx.number(own.map(|(sum, _)| sum.id()))?, vec![zero; rows.len]),
-            };
-            rows = rows.with(aggregation.result, first);
-            seconds = seconds.with(aggregation.result, second);
-        }
-        rows.append(seconds);
-        let of_firsts = counts.iter().map(|count| u64::from(*count > 0));
-        Ok(rows.weighted(of_firsts.chain(counts.iter().map(|count| count.saturating_sub(1))).collect()))
-    }
-}
 
-/// What each row adds to an aggregate. A count is the sum of 0 or 1.
-async fn arguments(cx: Cx<'_>, aggregation: &Aggregation, batch: &Batch) -> Result<Vec<Part>> {
-    if let Function::Count = aggregation.function {
-        let counted = |id| if id == LACKING { Scalar::Unknown } else { Scalar::integer(id != UNBOUND) };
-        return Ok(aggregation.ids(cx, batch).await?.into_iter().map(|id| (counted(id), UNBOUND)).collect());
-    }
-    if aggregation.function.extreme().is_none() {
-        return Ok(aggregation.values(cx, batch).await?.into_iter().map(|value| (value, UNBOUND)).collect());
-    }
-    let ids = Vec::from_iter(
-        aggregation.ids(cx, batch).await?.into_iter().map(|id| if id == LACKING { UNBOUND } else { id }),
-    );
-    Ok(cx.values(&ids).await?.into_iter().zip(ids).collect())
-}
-
-#[inline]
-fn added(aggregation: &Aggregation, part: Part, argument: Part, weight: u32) -> Option<Part> {
-    Some(match aggregation.function.extreme() {
-        Some(better) => {
-            if argument.0.is_better(part.0, better)? {
-                argument
-            } else {
-                part
+        for weighted in rows.weighted(counts) {
+            for batch in weighted.chunks(cx.full_rows()) {
+                out.emit(batch).await;
             }
         }
-        None => (argument.0.add_to(part.0, weight)?, UNBOUND),
-    })
+        Ok(())
+    }
 }

@@ -4,6 +4,7 @@ use super::Out;
 use crate::compile::Compiled;
 use crate::context::Cx;
 use crate::operators::fragment::encode::encode;
+use crate::operators::parallel::Unchanged;
 use crate::plan::{Modifier, Node, Sort};
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::bits::Bits;
@@ -37,7 +38,7 @@ async fn send_rows(cx: Cx<'_>, Compiled { root, columns, .. }: &Compiled, out: &
     let mut rows = match root {
         Node::Modified { modifier: Modifier::Slice { .. }, input, .. } => match &**input {
             Node::Modified { modifier: modifier @ Modifier::Sort(sort), input, .. } => {
-                input.run_for(cx, modifier, Batch::start(), &vars, |rows| top_candidates(cx, sort, rows))
+                input.run_for(cx, modifier, Batch::start(), &vars, Unchanged, |rows| top_candidates(cx, sort, rows))
             }
             _ => root.run(cx, Batch::start(), &vars),
         },

@@ -1,0 +1,112 @@
+//! Partial rows: each stands for several rows of one group, and has what every aggregate has made of them.
+//!
+//! They are ordinary batches, so they can be divided, united and spilled like any other. An aggregate has up to three cells in such a
+//! row, in columns that no variable has:
+//!
+//! | cell | columns | for |
+//! | --- | --- | --- |
+//! | count | 2 | COUNT, SUM and AVG |
+//! | value | 5 | SUM and AVG. Numbering each sum as a term would take longer than adding it up |
+//! | term | 1 | MIN, MAX and SAMPLE, and a sum that is no value |
+//!
+//! A row with a value or a term, but without a count, is a single row whose argument is evaluated already.
+
+use crate::plan::{Aggregation, Function};
+use crate::rows::batch::{Batch, Var};
+use crate::rows::ids::Id;
+use crate::rows::values::Scalar;
+use beam_functions::Aggregate;
+use beam_wire::term::InlineValue;
+
+/// The columns of all aggregates begin here, beyond the variables of any query.
+const FIRST_COLUMN: Var = Var::MAX / 2;
+/// The positions of the cells among the columns of one aggregate.
+const TERM: usize = 0;
+const COUNT: usize = 1;
+const VALUE: usize = 3;
+const COLUMNS: usize = 8;
+
+impl Aggregation {
+    /// Whether its result follows from those of any parts of its rows.
+    pub fn has_partial_results(&self) -> bool {
+        use Aggregate::{Avg, Max, Min, Sum};
+        matches!(self.function, Function::Count | Function::Sample | Function::Other(Sum | Avg | Min | Max))
+    }
+
+    /// Whether a batch has a cell of this aggregate. DISTINCT has been applied to its rows then.
+    pub fn is_merged(&self, batch: &Batch) -> bool {
+        [TERM, COUNT].into_iter().any(|cell| batch.get(self.column(cell)).is_some())
+    }
+
+    pub fn with_terms(&self, batch: Batch, ids: Vec<Id>) -> Batch {
+        batch.with(self.column(TERM), ids)
+    }
+
+    pub fn terms_in<'b>(&self, batch: &'b Batch) -> Option<&'b [Id]> {
+        batch.get(self.column(TERM))
+    }
+
+    pub fn with_counts(&self, batch: Batch, counts: impl Iterator<Item = u64>) -> Batch {
+        self.with_words(batch, COUNT, counts.map(|count| [count as u32, (count >> 32) as u32]))
+    }
+
+    pub fn counts_in(&self, batch: &Batch) -> Option<Vec<u64>> {
+        self.words_in(batch, COUNT, |[low, high]| u64::from(low) | u64::from(high) << 32)
+    }
+
+    /// A value that is no number and no error is kept as unknown.
+    pub fn with_values(&self, batch: Batch, values: &[Scalar]) -> Batch {
+        self.with_words(batch, VALUE, values.iter().map(|value| words_of(*value)))
+    }
+
+    pub fn values_in(&self, batch: &Batch) -> Option<Vec<Scalar>> {
+        self.words_in(batch, VALUE, value_of)
+    }
+
+    fn column(&self, position: usize) -> Var {
+        FIRST_COLUMN + COLUMNS * self.result + position
+    }
+
+    fn with_words<const N: usize>(&self, batch: Batch, first: usize, cells: impl Iterator<Item = [u32; N]>) -> Batch {
+        let cells = Vec::from_iter(cells);
+        (0..N).fold(batch, |batch, i| batch.with(self.column(first + i), cells.iter().map(|cell| cell[i]).collect()))
+    }
+
+    fn words_in<const N: usize, T>(&self, batch: &Batch, first: usize, read: fn([u32; N]) -> T) -> Option<Vec<T>> {
+        batch.get(self.column(first))?;
+        let columns: [_; N] = std::array::from_fn(|i| batch.column(self.column(first + i)));
+        Some((0..batch.len).map(|row| read(std::array::from_fn(|i| columns[i][row]))).collect())
+    }
+}
+
+/// The first word of a value says what the other four are. That of a decimal also has its scale.
+const UNKNOWN: u32 = 0;
+const ERROR: u32 = 1;
+const INTEGER: u32 = 2;
+const FLOAT: u32 = 3;
+const DOUBLE: u32 = 4;
+const DECIMAL: u32 = 1 << 8;
+
+fn words_of(value: Scalar) -> [u32; 5] {
+    let (kind, bits) = match value {
+        Scalar::Value(InlineValue::Integer(digits)) => (INTEGER, digits as u128),
+        Scalar::Value(InlineValue::Decimal(digits, scale)) => (DECIMAL + u32::from(scale), digits as u128),
+        Scalar::Value(InlineValue::Float(number)) => (FLOAT, number.to_bits().into()),
+        Scalar::Value(InlineValue::Double(number)) => (DOUBLE, number.to_bits().into()),
+        Scalar::Error => (ERROR, 0),
+        _ => (UNKNOWN, 0),
+    };
+    [kind, bits as u32, (bits >> 32) as u32, (bits >> 64) as u32, (bits >> 96) as u32]
+}
+
+fn value_of([kind, words @ ..]: [u32; 5]) -> Scalar {
+    let bits = words.iter().rev().fold(0, |bits, word| bits << 32 | u128::from(*word));
+    Scalar::Value(match kind {
+        INTEGER => InlineValue::Integer(bits as i128),
+        FLOAT => InlineValue::Float(f32::from_bits(bits as u32)),
+        DOUBLE => InlineValue::Double(f64::from_bits(bits as u64)),
+        DECIMAL.. => InlineValue::Decimal(bits as i128, (kind - DECIMAL) as u8),
+        ERROR => return Scalar::Error,
+        _ => return Scalar::Unknown,
+    })
+}
