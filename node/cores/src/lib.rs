@@ -35,7 +35,7 @@ struct Shared {
     count: usize,
     /// The same cores for helpers with a low priority. None if these are they.
     background: Option<Cores>,
-    /// Its threads start when the first helper is needed. None if the system has refused them.
+    /// The threads of helpers, which start when the first is needed. None if the system has refused to start them.
     pool: OnceLock<Option<ThreadPool>>,
     leaders: AtomicUsize,
     helpers: AtomicUsize,

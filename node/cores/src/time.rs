@@ -18,9 +18,9 @@ thread_local! {
 /// Whether some work could run beside other work of its team.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Work {
-    /// It is one of several steps that any thread may take.
+    /// The work is one of several steps that any thread may take.
     Parallel,
-    /// The rest of its team depends on it.
+    /// The rest of the team must wait for this work.
     Serial,
 }
 

@@ -57,7 +57,7 @@ struct OfJoin {
     choices: Option<Arc<HashMap<Occasion, Choice>>>,
     /// How often observations have outdated the choices.
     revision: u32,
-    /// It is read as a set, and half of the rows of some batch were repeated.
+    /// Whether the join is read as a set, and half of the rows of some batch were repeated.
     has_repeats: bool,
 }
 

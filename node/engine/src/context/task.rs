@@ -39,7 +39,7 @@ pub struct Task {
     experience: Mutex<Experience>,
     /// What planning may still do for the current decision.
     pub effort: Effort,
-    /// It is one of many, so it makes no further tasks.
+    /// Whether this task is one of many, and so makes no further tasks.
     is_leaf: AtomicBool,
     /// The tables beside its own into which an operator has divided its rows by their hashes.
     other_partitions: usize,

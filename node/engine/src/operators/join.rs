@@ -368,6 +368,7 @@ impl Join {
         // No other row is under way then, and this one has no ids.
         let may_release = self.releases && batch.is_sole && batch.is_unit() && !is_prefetched && watched.is_none();
         let is_plain_scan = batch.is_unit() && equi_join.is_none() && star.is_none() && watched.is_none();
+        // A large first scan is not read here. Morsels take it in parts.
         if let Some(triple) = step.triple().filter(|_| is_plain_scan && division.is_on(cx))
             && division.divides(cx, triple.facts(cx) as usize / SCAN_DIVISOR, &step.binds, &pending)
             && let Some((vars, extents)) = Box::pin(triple.extents(cx, &needed)).await?

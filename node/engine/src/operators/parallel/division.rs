@@ -53,7 +53,7 @@ enum Input {
 }
 
 impl Morsel {
-    /// Its rows, at most.
+    /// An upper bound on the number of rows that the morsel reads.
     pub fn rows(&self) -> usize {
         match &self.input {
             Input::Rows(batch) => batch.len,
