@@ -183,12 +183,25 @@ impl Leader {
     async fn keep_renewing(self: Arc<Self>, vote: Vote, id: u64, node: LogNode) {
         let env = &self.group.env;
         let mut renewals = FuturesUnordered::new();
+        let mut sent_at = None;
         loop {
-            renewals.push(self.renew(vote, id, &node));
+            if self.take_turn(id, &mut sent_at) {
+                renewals.push(self.renew(vote, id, &node));
+            }
             let next = env.now() + RENEW_EVERY;
             while let Ok(Some(())) = env.timeout_at(next, renewals.next()).await {}
             env.sleep_until(next).await;
         }
+    }
+
+    /// Whether the [pause](Lease::pause) since the last message of a kind has ended. If so, the next one begins now.
+    fn take_turn(&self, id: u64, sent_at: &mut Option<Duration>) -> bool {
+        let now = self.group.env.steady_time();
+        let is_due = sent_at.is_none_or(|sent_at| now >= sent_at + self.term().lease.pause(id, now));
+        if is_due {
+            *sent_at = Some(now);
+        }
+        is_due
     }
 
     async fn renew(&self, vote: Vote, id: u64, node: &LogNode) {
@@ -248,14 +261,14 @@ impl Leader {
             calls.push(peer.call(&open, CallOptions::default()).await?);
         }
 
-        let mut sent = None;
+        let (mut seen, mut sent_at, mut turn) = (None, None, 0);
         loop {
-            for call in &mut calls {
-                let unsent = |newest: &Option<Statement>| if *newest == sent { None } else { *newest };
-                let statement = newest.wait_for(unsent).await;
-                sent = Some(statement);
+            let statement = newest.wait_for(|newest| if *newest == seen { None } else { *newest }).await;
+            seen = Some(statement);
+            if self.take_turn(id, &mut sent_at) {
                 let echo = self.term().lease.echo(id);
-                call.send(&encode(&Statement { echo, ..statement })).await?;
+                calls[turn].send(&encode(&Statement { echo, ..statement })).await?;
+                turn = (turn + 1) % STREAMS;
             }
         }
     }

@@ -15,6 +15,11 @@ const HOLD_MAX: Duration = Duration::from_millis(400);
 const SILENT_AFTER: Duration = Duration::from_millis(200);
 /// A delay counts once it has lasted one to two times this long. Queues come and go, and distances stay.
 const LASTING: Duration = Duration::from_secs(2);
+/// The link to a member has a queue if all round trips of a short time exceed the least one of a long time.
+const QUEUE_LASTS: Duration = Duration::from_millis(100);
+const DISTANCE_LASTS: Duration = Duration::from_secs(60);
+/// The longest pause between two statements or renewals. It is shorter than [`SILENT_AFTER`].
+const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// The members of one leader, by Raft id.
 #[derive(Default)]
@@ -31,6 +36,9 @@ struct Member {
     echo: Option<Echo>,
     round_trip: Least,
     lag: Least,
+    /// The round trip with the present queue of the link, and without any.
+    queued: Least,
+    distance: Least,
 }
 
 /// Whether a member knows local reads.
@@ -53,8 +61,9 @@ struct Least {
 }
 
 impl Least {
-    fn add(&mut self, now: Duration, delay: Duration) {
-        if now >= self.since + LASTING {
+    /// A delay is forgotten after one to two times `lasting`.
+    fn add(&mut self, now: Duration, delay: Duration, lasting: Duration) {
+        if now >= self.since + lasting {
             *self = Least { since: now, newer: None, older: self.newer };
         }
         self.newer = Some(self.newer.map_or(delay, |least| least.min(delay)));
@@ -68,6 +77,16 @@ impl Least {
 impl Member {
     fn responds(&self, now: Duration) -> bool {
         self.echo.is_some_and(|echo| now < echo.heard + SILENT_AFTER)
+    }
+
+    /// See [`Lease::pause`].
+    fn pause(&self, now: Duration) -> Duration {
+        match self.queued.get().zip(self.distance.get()) {
+            Some((queued, distance)) if self.responds(now) => {
+                (queued.saturating_sub(distance + SLACK) * 2).min(PAUSE_MAX)
+            }
+            _ => PAUSE_MAX,
+        }
     }
 }
 
@@ -88,9 +107,13 @@ impl Lease {
             member.promised_until = member.promised_until.max(asked + promise.lasts.mul_f64(1.0 - DRIFT));
         }
         member.echo = Some(Echo { sent: promise.clock, heard: now });
-        member.round_trip.add(now, now.saturating_sub(asked));
+
+        let round_trip = now.saturating_sub(asked);
+        member.round_trip.add(now, round_trip, LASTING);
+        member.queued.add(now, round_trip, QUEUE_LASTS);
+        member.distance.add(now, round_trip, DISTANCE_LASTS);
         if let Some(lag) = promise.lag {
-            member.lag.add(now, lag);
+            member.lag.add(now, lag, LASTING);
         }
     }
 
@@ -114,6 +137,13 @@ impl Lease {
 
     pub fn echo(&self, id: u64) -> Option<Echo> {
         self.members.get(&id)?.echo
+    }
+
+    /// The least time between two statements to a member, and between two renewals. It is zero unless the link is full or silent.
+    ///
+    /// At their usual rate, these messages would take much of a thin link from entries and heartbeats, and arrive late anyway.
+    pub fn pause(&self, id: u64, now: Duration) -> Duration {
+        self.members.get(&id).map_or(PAUSE_MAX, |member| member.pause(now))
     }
 
     /// Until when a majority of each set of voters has promised to elect no other leader. The leader itself counts without end.
@@ -143,8 +173,11 @@ impl Lease {
     /// How long a promise must last for the lease to reach beyond such a hold, until the next promise arrives.
     pub fn promise_for(&self, hold: Duration, leader: u64, voters: &[BTreeSet<u64>], now: Duration) -> Duration {
         let round_trip = self.to_majority(leader, voters, now).filter(|_| self.has_one_version());
+        let responding = self.members.values().filter(|member| member.responds(now));
+        let pause = responding.map(|member| member.pause(now)).max().unwrap_or_default();
+        let renewed_after = RENEW_EVERY + pause;
         round_trip
-            .map_or(Duration::ZERO, |round_trip| (round_trip + hold + RENEW_EVERY + SLACK * 2).div_f64(1.0 - DRIFT))
+            .map_or(Duration::ZERO, |round_trip| (round_trip + hold + renewed_after + SLACK * 2).div_f64(1.0 - DRIFT))
     }
 
     /// The round trip to the nearest majority. None if the leader is one by itself, or none responds.
@@ -215,6 +248,26 @@ mod tests {
         assert_eq!(hold(&lease, NOW + ms(100)), 85, "a queue is no distance");
         answer(&mut lease, 2, 60, 60, NOW + ms(400));
         assert_eq!(hold(&lease, NOW + ms(400)), 69, "node 3 is silent");
+    }
+
+    #[test]
+    fn messages_pause_while_a_link_has_a_queue_or_is_silent() {
+        let (mut lease, mut now) = (lease([0; 3]), NOW);
+        let mut pause_after = |round_trips: &[u64]| {
+            for round_trip in round_trips {
+                now += RENEW_EVERY;
+                answer(&mut lease, 2, *round_trip, 0, now);
+            }
+            lease.pause(2, now).as_millis()
+        };
+        assert_eq!(pause_after(&[63; 20]), 0, "jitter");
+        assert_eq!(pause_after(&[300, 300]), 0, "lost packets");
+        assert_eq!(pause_after(&[84; 10]), 40);
+        assert_eq!(pause_after(&[84; 500]), 40, "a queue that has stood for ten seconds");
+        assert_eq!(pause_after(&[900; 10]), 100);
+        assert_eq!(pause_after(&[60]), 0);
+        assert_eq!(pause_after(&[84; 6000]), 0, "a longer route");
+        assert_eq!(lease.pause(3, now), PAUSE_MAX);
     }
 
     #[test]
