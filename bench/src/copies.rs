@@ -1,6 +1,6 @@
 //! The text of a [`Dataset`](crate::dataset::Dataset) as a stream, for more copies than fit on a disk.
 
-use crate::dataset::for_copies;
+use crate::dataset::{Texts, for_copies};
 use anyhow::Result;
 use beam_rdf::read::Format;
 use beam_rdf::write::Triples;
@@ -20,11 +20,12 @@ pub struct Copies {
 
 impl Copies {
     /// Also returns the number of facts in all copies.
-    pub fn of(file: &Path, copies: u32) -> Result<(Copies, u64)> {
+    pub fn of(file: &Path, copies: u32, texts: Texts) -> Result<(Copies, u64)> {
         let (mut triples, mut facts) = (Triples::start(Format::NTriples, Vec::new()), 0);
         for_copies(
             file,
             &[MARK.into()],
+            texts,
             |_| true,
             |fact| {
                 facts += 1;
@@ -68,9 +69,19 @@ mod tests {
     fn the_stream_is_the_file_of_a_dataset() {
         let file = tempfile::NamedTempFile::with_suffix(".nt").unwrap();
         std::fs::write(&file, "<x:a> <x:p> _:b .\n_:b <x:p> \"one\\n\" .\n<x:a> <x:p> <x:class> .\n").unwrap();
-        let (stream, facts) = Copies::of(file.path(), 12).unwrap();
+        let (stream, facts) = Copies::of(file.path(), 12, Texts::Shared).unwrap();
         let dataset = Dataset::write(file.path(), 12).unwrap();
         assert_eq!(io::read_to_string(stream).unwrap(), std::fs::read_to_string(dataset.file()).unwrap());
         assert_eq!(facts, 36);
+    }
+
+    #[test]
+    fn a_copy_can_have_its_own_texts_but_shares_numbers_and_the_vocabulary() {
+        let file = tempfile::NamedTempFile::with_suffix(".ttl").unwrap();
+        let kinds = String::from_iter((0..100).map(|i| format!("<x:{i}> <x:kind> 'noun' . ")));
+        std::fs::write(&file, format!("{kinds} <x:a> <x:p> 'dog'@en, 7 .")).unwrap();
+        let text = io::read_to_string(Copies::of(file.path(), 3, Texts::Own).unwrap().0).unwrap();
+        let counts = [r#""noun""#, r#""7""#, r#""dog"@en"#, r#""-2 dog"@en"#].map(|term| text.matches(term).count());
+        assert_eq!(counts, [300, 3, 1, 1]);
     }
 }

@@ -6,7 +6,7 @@ use beam_rdf::write::Triples;
 use beam_wire::{Term, TermId};
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::io::{BufWriter, IntoInnerError, Write};
 use std::path::{Path, PathBuf};
@@ -14,6 +14,18 @@ use tempfile::TempDir;
 
 /// One in this many facts is a sample.
 const SAMPLED_ONE_IN: u64 = 16;
+
+/// A text of so many facts is a part of the vocabulary, such as the name of a category.
+const VOCABULARY_FACTS_MIN: usize = 100;
+
+/// Whether the copies of a file have the same texts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Texts {
+    /// A join by a text then grows with the square of the copies.
+    Shared,
+    /// Each further copy puts its suffix before its strings, except those of the vocabulary. It has many more terms then.
+    Own,
+}
 
 pub struct Dataset {
     pub facts: u64,
@@ -52,7 +64,7 @@ impl Dataset {
     fn fill<W: Write>(&mut self, file: &Path, copies: u32, is_kept: impl Fn(&Term) -> bool, out: W) -> Result<W> {
         let mut triples = Triples::start(Format::NTriples, BufWriter::with_capacity(1 << 20, out));
         let suffixes = Vec::from_iter((1..copies).map(|copy| format!("-{copy}")));
-        for_copies(file, &suffixes, is_kept, |fact| {
+        for_copies(file, &suffixes, Texts::Shared, is_kept, |fact| {
             // Each load gives blank nodes new names.
             if self.facts.is_multiple_of(SAMPLED_ONE_IN) && matches!(fact[0], Term::Iri(_)) {
                 self.samples.push([&fact[0], &fact[1]].map(TermId::of));
@@ -72,15 +84,22 @@ impl Dataset {
 pub fn for_copies(
     file: &Path,
     suffixes: &[String],
+    texts: Texts,
     is_kept: impl Fn(&Term) -> bool,
     mut each: impl FnMut([Term; 3]) -> Result<()>,
 ) -> Result<()> {
     let mut subjects = HashSet::new();
+    let mut facts_of_text = HashMap::<String, usize>::new();
     for suffix in [None].into_iter().chain(suffixes.iter().map(Some)) {
         for quad in open(file, None, 1)? {
             let Quad { mut fact, graph: None } = quad? else { continue };
             if !is_kept(&fact[0]) {
                 continue;
+            }
+            match (text_of(&mut fact[2]).filter(|_| texts == Texts::Own), suffix) {
+                (Some(text), None) => *facts_of_text.entry(text.clone()).or_default() += 1,
+                (Some(text), Some(suffix)) if facts_of_text[text] < VOCABULARY_FACTS_MIN => *text = format!("{suffix} {text}"),
+                _ => {}
             }
             match suffix {
                 None if suffixes.is_empty() => {}
@@ -97,4 +116,12 @@ pub fn for_copies(
         }
     }
     Ok(())
+}
+
+fn text_of(term: &mut Term) -> Option<&mut String> {
+    match term {
+        Term::Literal { lexical, datatype } if datatype == oxrdf::vocab::xsd::STRING.as_str() => Some(lexical),
+        Term::LangLiteral { lexical, .. } => Some(lexical),
+        _ => None,
+    }
 }

@@ -4,6 +4,7 @@
 //! spent on loading the same facts. With many copies of a file, and with queries, this is the life of a large database.
 
 use crate::copies::Copies;
+use crate::dataset::Texts;
 use crate::figures::Figures;
 use crate::loaded::{Beam, load_quads};
 use crate::logs;
@@ -30,10 +31,10 @@ const COUNT: &str = "SELECT (COUNT(*) AS ?n) (COUNT(DISTINCT ?s) AS ?subjects) {
 pub struct Args {
     /// RDF: .nt .nq .ttl .trig .rdf, also .gz and .zst
     file: PathBuf,
-    /// The partitionings to reach from one partition less
+    /// The partitionings to reach from one partition less. With 1, no server is added
     #[arg(long, value_delimiter = ',', default_value = "5,4+1")]
     to: Vec<Partitioning>,
-    /// The size to measure, in copies of the file's default graph
+    /// The size to measure, in copies of the file's default graph. Each copy has its own names and texts
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     copies: u32,
     /// A directory of .rq files to run before the server is added
@@ -64,7 +65,7 @@ pub fn run(args: Args) -> Result<Figures> {
 async fn measure(args: &Args, to: Partitioning, queries: &[Query], figures: &mut Figures) -> Result<()> {
     let mut beam = start(args, to).await?;
     let empty = Spent::so_far(&beam)?;
-    let row = format!("from {} to {to}", to.count() - 1);
+    let row = if to.count() > 1 { format!("from {} to {to}", to.count() - 1) } else { "one view".to_owned() };
     load(&beam, args, &row, figures).await?;
     let loaded = Spent::so_far(&beam)?;
     for query in queries {
@@ -72,6 +73,9 @@ async fn measure(args: &Args, to: Partitioning, queries: &[Query], figures: &mut
     }
     if !queries.is_empty() {
         add_sizes(&beam, &format!("{row}, after the queries"), figures)?;
+    }
+    if to.count() == 1 {
+        return Ok(());
     }
     let expected = beam.client.query_all(COUNT, Position::Latest).await?.rows;
 
@@ -97,7 +101,7 @@ async fn measure(args: &Args, to: Partitioning, queries: &[Query], figures: &mut
 }
 
 async fn load(beam: &Beam, args: &Args, row: &str, figures: &mut Figures) -> Result<()> {
-    let (text, facts) = Copies::of(&args.file, args.copies)?;
+    let (text, facts) = Copies::of(&args.file, args.copies, Texts::Own)?;
     let began = now();
     load_quads(&beam.client, read(text, "the copies", Format::NTriples, 1)?).await?;
     beam.applied().await?;
@@ -154,7 +158,7 @@ async fn repartition(beam: &Beam, partitions: Partitioning) -> Result<()> {
 /// Starts all nodes but the new one.
 async fn start(args: &Args, to: Partitioning) -> Result<Beam> {
     let from = match to.added() {
-        0 => Partitioning::new(to.count() - 1, 0)?,
+        0 => Partitioning::new((to.count() - 1).max(1), 0)?,
         added => Partitioning::new(to.count() - added, added - 1)?,
     };
     // Among equal partitions, the one in the middle leaves the most data where it is.

@@ -146,6 +146,8 @@ enum Bench {
     Scale(query::scale::Args),
     /// Load and query with a view on one core and on all: time, and the share of it that only one core can do
     Cores(query::cores::Args),
+    /// Large queries with small results, in one view and split over idle replicas: CPU time of the busiest and of all
+    Replicas(query::replicas::Args),
 }
 
 fn main() -> ExitCode {
@@ -206,6 +208,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Query(args) => query::run(args)?,
         Bench::Broad(args) => query::broad::run(args)?,
         Bench::Wordings(args) => query::broad::wordings::run(args)?,
+        Bench::Replicas(args) => query::replicas::run(args)?,
         Bench::Cores(args) => query::cores::run(args)?,
         Bench::Scale(args) => query::scale::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),

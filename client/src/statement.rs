@@ -187,13 +187,20 @@ impl Statement {
 pub(crate) fn may_call_out(sparql: &str) -> bool {
     let is_in_name = |byte: &u8| byte.is_ascii_alphabetic() || matches!(byte, b':' | b'/' | b'_' | b'-');
     let bytes = sparql.as_bytes();
-    let mut start = 0;
-    bytes.split(|byte| !is_in_name(byte)).any(|word| {
-        let is_keyword = word.eq_ignore_ascii_case(b"SERVICE") || word.eq_ignore_ascii_case(b"LOAD");
-        let is_name = matches!(bytes[..start].last(), Some(b'?' | b'$' | b'#'));
-        start += word.len() + 1;
-        is_keyword && !is_name && may_begin_url(&bytes[start - 1..])
-    })
+    let is_call_at = |start: usize, keyword: &[u8]| {
+        let (before, Some((word, after))) = (bytes[..start].last(), bytes[start..].split_at_checked(keyword.len()))
+        else {
+            return false;
+        };
+        word.eq_ignore_ascii_case(keyword)
+            && !before.is_some_and(|byte| is_in_name(byte) || matches!(byte, b'?' | b'$' | b'#'))
+            && !after.first().is_some_and(is_in_name)
+            && may_begin_url(after)
+    };
+    let has = |keyword: &[u8]| {
+        memchr::memchr2_iter(keyword[0], keyword[0].to_ascii_lowercase(), bytes).any(|at| is_call_at(at, keyword))
+    };
+    has(b"SERVICE") || has(b"LOAD")
 }
 
 /// Whether SILENT, an IRI, a variable or a comment comes next.

@@ -191,6 +191,8 @@ listed! {
         CertificateReplaced,
         /// A leader has answered a large proposal with the copy that it had already.
         CopyReused,
+        /// A view finishes a query with the rows that replicas have found for its shares.
+        QuerySplit,
         /// A leader has stepped down, because other voters had better links.
         LeaderResigned,
         /// A log node has opened its log again after an error of its files.

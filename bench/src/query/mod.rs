@@ -9,6 +9,7 @@ mod document;
 mod layered;
 mod live;
 mod sample;
+pub mod replicas;
 pub mod scale;
 mod strained;
 mod union;

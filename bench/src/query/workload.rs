@@ -4,6 +4,8 @@ use super::broad::population::Population;
 use super::broad::template::Template;
 use super::broad::write_facts;
 use super::read_queries;
+use crate::copies::Copies;
+use crate::dataset::Texts;
 use anyhow::{Result, ensure};
 use std::path::{Path, PathBuf};
 
@@ -14,6 +16,9 @@ pub struct Workload {
     file: Option<PathBuf>,
     /// A directory of .rq files
     queries: Option<PathBuf>,
+    /// The size to measure, in copies of the file's default graph. Each copy has its own names and texts
+    #[arg(long, default_value_t = 1, requires = "file", value_parser = clap::value_parser!(u32).range(1..))]
+    copies: u32,
     /// The size of the generated facts
     #[arg(long, value_name = "MILLIONS", default_value_t = 2.0, conflicts_with = "file")]
     facts: f64,
@@ -42,7 +47,8 @@ impl Workload {
         if let (Some(file), Some(queries)) = (&self.file, &self.queries) {
             let queries = read_queries(queries)?.into_iter();
             let cases = queries.map(|query| Case { name: query.name, texts: vec![query.text; turns] });
-            return Ok((file.clone(), cases.collect()));
+            let file = if self.copies > 1 { write_copies(file, self.copies, directory)? } else { file.clone() };
+            return Ok((file, cases.collect()));
         }
 
         let population = Population { millions: self.facts, seed: self.seed };
@@ -58,4 +64,10 @@ impl Workload {
     pub fn program(&self) -> Result<PathBuf> {
         Ok(self.program.clone().map_or_else(std::env::current_exe, Ok)?)
     }
+}
+
+fn write_copies(file: &Path, copies: u32, directory: &Path) -> Result<PathBuf> {
+    let written = directory.join("copies.nt.zst");
+    zstd::stream::copy_encode(Copies::of(file, copies, Texts::Own)?.0, std::fs::File::create(&written)?, 1)?;
+    Ok(written)
 }

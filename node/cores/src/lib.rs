@@ -77,6 +77,17 @@ impl Cores {
         self.0.as_ref().is_some_and(|shared| shared.cores_for_helpers() > 0 && !shared.is_helper())
     }
 
+    /// The number of threads that a leader can expect, with its own.
+    pub fn expected(&self) -> usize {
+        self.0.as_ref().map_or(1, |shared| 1 + shared.cores_for_helpers())
+    }
+
+    /// Whether other work than that of the calling leader takes less than half of the cores.
+    pub fn are_idle(&self) -> bool {
+        let others = |shared: &Shared| shared.leaders.load(Relaxed).saturating_sub(1) + shared.helpers.load(Relaxed);
+        self.0.as_ref().is_none_or(|shared| 2 * others(shared) < shared.count)
+    }
+
     /// Counts the calling thread as a leader until the result is dropped. It never waits.
     pub fn occupy(&self) -> impl Sized {
         self.0.as_ref().map(|shared| Counted::of(&shared.leaders))

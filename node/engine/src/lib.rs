@@ -68,6 +68,7 @@ pub use beam_sparql::{Dialect, Peer, TagUse, tag_use};
 pub use beam_sparql::{STAR_VERSION, calls_out, words};
 pub use compile::QUAD_COLUMNS;
 pub use context::Options;
+pub use context::split::finished_splits;
 pub use data::indexes::Indexes;
 pub use data::indexes::{Indexed, ListScan, Property, Proposed, WindowObjects};
 pub use data::remote::Remote;

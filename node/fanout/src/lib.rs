@@ -37,6 +37,7 @@ pub use tally::Tally;
 use crate::exposure::Exposure;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::{Env, Sizes};
+use beam_wire::message::view::ViewState;
 use beam_wire::message::{Call, Kind};
 use beam_wire::resilience::{Budget, Ejector};
 use beam_wire::{CallError, Name, Range, Space, Version};
@@ -44,6 +45,9 @@ use futures::future::BoxFuture;
 use part::Asked;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::time::Instant;
+
+/// A view that lacks more entries, as of its last report, is busy with applying them.
+const IDLE_BEHIND_MAX: u64 = 100;
 
 /// What is asked of views.
 pub trait Question: Send + Sync {
@@ -63,6 +67,10 @@ pub trait Question: Send + Sync {
     /// Whether a view that serves the points can answer it.
     fn accepts(&self, _view: &View) -> bool {
         true
+    }
+    /// The view that is asked first, as long as it can answer and is not ejected.
+    fn prefers(&self) -> Option<&Name> {
+        None
     }
     /// Whether a view that is asked for all its ranges gets one request, and not one for each range.
     fn joins_ranges(&self, _view: &View) -> bool {
@@ -185,6 +193,23 @@ impl Fanout {
         let is_probed =
             |view: &&Name| ejector.probe_at(view).is_some_and(|due| now < due + eject::HEALTH.probe_after_max);
         ejector.ejected().filter(is_probed).cloned().collect()
+    }
+
+    /// The healthy views of this datacenter that can read a version now, and have no request of this node. Spares are not among them.
+    pub fn idle_views(&self, at: Version, accepts: impl Fn(&View) -> bool) -> Vec<Name> {
+        let (table, health) = (self.views.table(), self.health());
+        let is_ready = |view: &&View| {
+            let status = &view.status;
+            let has_version = status.epoch == Some(at.epoch) && status.oldest <= at.index;
+            let is_close = at.index.0.saturating_sub(status.applied.0) <= IDLE_BEHIND_MAX;
+            let is_healthy =
+                status.state.answers() && status.state != ViewState::Draining && !health.ejector.is_ejected(&view.node);
+            view.home && has_version && is_close && is_healthy && accepts(view)
+        };
+        let ready = Vec::from_iter(table.iter().filter(is_ready));
+        let priority = ready.iter().map(|view| view.priority).min();
+        let idle = ready.into_iter().filter(|view| Some(view.priority) == priority && view.record.in_flight() == 0);
+        idle.map(|view| view.node.clone()).collect()
     }
 
     fn health(&self) -> MutexGuard<'_, ViewHealth> {

@@ -33,7 +33,9 @@ impl Asked<'_> {
         // A view that has one of its ranges gets the others, too, so that its parts can be joined.
         let mut chosen: Vec<Name> = Vec::new();
         let mut choose_view = |candidates: &[&Candidate]| {
-            let again = candidates.iter().position(|candidate| chosen.contains(&candidate.view));
+            let is_preferred = |candidate: &Candidate| self.q.prefers() == Some(&candidate.view) && !candidate.ejected;
+            let again =
+                candidates.iter().position(|candidate| chosen.contains(&candidate.view) || is_preferred(candidate));
             let position = again.unwrap_or_else(|| choose(candidates, &mut below));
             let node = &candidates[position].view;
             chosen.extend(joining.iter().any(|view| view.node == *node).then(|| node.clone()));

@@ -14,6 +14,7 @@ pub(crate) trait AnyQuestion: Sync {
     fn accepts(&self, view: &View) -> bool;
     fn exposure(&self) -> Option<&Exposure>;
     fn is_harmless(&self) -> bool;
+    fn prefers(&self) -> Option<&Name>;
     fn joins_ranges(&self, view: &View) -> bool;
     /// The request for one range, or for `all_ranges` of a view unless that is empty.
     fn request(&self, range: Range, all_ranges: &[Range]) -> Request<'_>;
@@ -49,6 +50,10 @@ impl<Q: Question> AnyQuestion for Q {
 
     fn is_harmless(&self) -> bool {
         Question::is_harmless(self)
+    }
+
+    fn prefers(&self) -> Option<&Name> {
+        Question::prefers(self)
     }
 
     fn joins_ranges(&self, view: &View) -> bool {

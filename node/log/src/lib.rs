@@ -78,6 +78,7 @@ use beam_wire::quic::directory::Directory;
 use beam_wire::quic::{Incoming, Peers};
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use std::pin::pin;
 use std::sync::Arc;
 
 /// One log node. It lives as long as the tasks of its [`Env`].
@@ -120,9 +121,11 @@ impl LogRole {
         let log = self.log.clone();
         Box::pin(async move {
             let kind = call.kind;
+            // Each wrapper would copy the future, and have room for it.
+            let serving = pin!(serve::serve(&log, call));
             tokio::select! { biased;
                 refusal = log.outage.refusal(kind) => Err(refusal),
-                served = log.group.env.scope(serve::serve(&log, call)) => served,
+                served = log.group.env.scope(serving) => served,
             }
         })
     }

@@ -23,8 +23,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 const SLOT_BYTES: usize = 4096;
 
-/// The slots that are allocated at the start, so that they can be written when the disk is full: one for each thread of a view.
-const SLOTS_ALLOCATED: usize = 32;
+/// The slots that are allocated at the start, so that they can be written when the disk is full. Steps take
+/// them at random, so they are several for each thread of a view.
+const SLOTS_ALLOCATED: usize = 96;
 
 /// Identifies this process. The nodes of `beam dev` share it, so its end counts once.
 static PROCESS: OnceLock<u64> = OnceLock::new();

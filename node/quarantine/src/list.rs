@@ -10,10 +10,12 @@ use beam_wire::env::Watched;
 use beam_wire::message::contain::{Incident, NodeSuspects, QueryText, Suspect};
 use beam_wire::quic::{Incoming, Peer, Peers};
 use beam_wire::{CallError, Code, Name, codec};
+use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard, ShardedLockWriteGuard};
 use futures::future::join_all;
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -35,12 +37,15 @@ const SUCCESSES_MAX: usize = 1024;
 pub struct Quarantine {
     /// None in a simulation.
     file: Option<PathBuf>,
-    state: Mutex<State>,
+    /// Each query reads it, so each thread has a lock of its own for that.
+    state: ShardedLock<State>,
     changed: Notify,
     /// The revision that is in the file. It is locked while the file is written.
     saved: Mutex<u64>,
     /// The node has just started, and waits for the list of another one.
     is_waiting: Watched<bool>,
+    /// A query has seen that it no longer does.
+    has_waited: AtomicBool,
 }
 
 #[derive(Default)]
@@ -64,14 +69,15 @@ impl Quarantine {
             }
         }
         let is_waiting = Watched::new(file.is_some());
-        let (state, changed, saved) = (Mutex::new(state), Notify::new(), Mutex::new(0));
-        Arc::new(Quarantine { file, state, changed, saved, is_waiting })
+        let (state, changed, saved) = (ShardedLock::new(state), Notify::new(), Mutex::new(0));
+        Arc::new(Quarantine { file, state, changed, saved, is_waiting, has_waited: AtomicBool::new(false) })
     }
 
     /// Refuses a quarantined query. Right after the start of the node, it first waits for the list of another one.
     pub async fn check(&self, fingerprint: u64) -> Result<(), CallError> {
-        if self.is_waiting.read(bool::clone) {
+        if !self.has_waited.load(Relaxed) {
             Box::pin(self.is_waiting.wait_for(|is_waiting| (!is_waiting).then_some(()))).await;
+            self.has_waited.store(true, Relaxed);
         }
         self.state().suspects.check(fingerprint)
     }
@@ -93,11 +99,10 @@ impl Quarantine {
 
     /// A query has run to its end. With `remember`, that also voids crashes before now that are not known yet.
     pub fn completed(&self, env: &Env, fingerprint: u64, remember: bool) {
-        let mut state = self.state();
-        if !remember && state.suspects.get(fingerprint).is_none() {
+        if !remember && self.state().suspects.get(fingerprint).is_none() {
             return;
         }
-        let now = env.unix_time();
+        let (mut state, now) = (self.state_mut(), env.unix_time());
         if state.successes.len() == SUCCESSES_MAX {
             state.successes.pop_front();
         }
@@ -113,7 +118,7 @@ impl Quarantine {
     }
 
     fn change(&self, now: Duration, change: impl FnOnce(&mut Suspects, Duration)) {
-        let State { suspects, revision, successes } = &mut *self.state();
+        let State { suspects, revision, successes } = &mut *self.state_mut();
         let before = suspects.clone();
         change(suspects, now);
         for (fingerprint, at) in successes {
@@ -219,8 +224,12 @@ impl Quarantine {
         private::write(file, &codec::encode(&list)).map_err(failed)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("nothing panics while it holds this")
+    fn state(&self) -> ShardedLockReadGuard<'_, State> {
+        self.state.read().expect("nothing panics while it holds this")
+    }
+
+    fn state_mut(&self) -> ShardedLockWriteGuard<'_, State> {
+        self.state.write().expect("nothing panics while it holds this")
     }
 }
 

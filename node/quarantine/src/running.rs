@@ -4,12 +4,14 @@
 
 use super::journal::{self, Entry, Journal};
 use super::watchdog::ThreadClock;
-use beam_wire::env::Control;
+use beam_wire::env::{Control, SHARDS, Sharded};
 use beam_wire::message::contain::{Involvement, QueryText};
 use foldhash::HashMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, MutexGuard, OnceLock, Weak};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// As much of a text is kept: enough to recognize it after its prefixes, and half a slot of the journal.
@@ -35,20 +37,22 @@ pub(super) struct Shared {
     pub journal: Option<Journal>,
     /// The requests that were running when the previous process ended.
     ended: Vec<u128>,
-    state: Mutex<State>,
+    /// By the trace ids of requests.
+    shards: Sharded<Shard>,
+    /// By the hashes of texts.
+    completed: Sharded<HashMap<u64, Completed>>,
+    /// The watchdog advances it.
+    pub ticks: AtomicU64,
+    pub is_closed: AtomicBool,
 }
 
 #[derive(Default)]
-pub(super) struct State {
+struct Shard {
     /// The amount of work for each request, by its trace id.
     requests: HashMap<u128, u32>,
-    /// By their slots in the journal.
-    pub steps: Vec<Option<Step>>,
+    /// The shards take turns in the slots of the journal, so the step at position `i` has slot `i * SHARDS` plus that of its shard.
+    steps: Vec<Option<Step>>,
     steps_begun: u64,
-    completed: HashMap<u64, Completed>,
-    /// The watchdog advances it.
-    pub ticks: u64,
-    pub is_closed: bool,
 }
 
 struct Completed {
@@ -99,20 +103,19 @@ pub struct Steps {
 
 impl Running {
     pub(super) fn new(journal: Option<Journal>, ended: Vec<u128>) -> Running {
-        Running(Arc::new(Shared { journal, ended, state: Mutex::default() }))
+        Running(Arc::new(Shared { journal, ended, ..Shared::default() }))
     }
 
     /// Begins work on a query for the request with this trace id. `piece` is the text that runs, if that is not the query itself.
     pub fn begin(&self, trace: u128, mut query: QueryText, piece: Option<&str>, control: Control) -> Work {
         query.beginning.truncate(beginning_bytes(&query.beginning));
         let text = piece.map_or(query.fingerprint, |piece| xxh3_64(piece.as_bytes()));
-        let mut state = self.0.state();
-        *state.requests.entry(trace).or_default() += 1;
+        *self.0.shard(trace).requests.entry(trace).or_default() += 1;
         // An earlier batch of the same request proves nothing about the data of this one.
-        let is_harmless = state.completed.get(&(text % COMPLETED_MAX)).is_some_and(|completed| {
-            completed.text == text && completed.trace != trace && state.ticks - completed.tick < HARMLESS_TICKS
+        let is_harmless = self.0.completed.of(text).get(&(text % COMPLETED_MAX)).is_some_and(|completed| {
+            let age = self.0.ticks.load(Relaxed).saturating_sub(completed.tick);
+            completed.text == text && completed.trace != trace && age < HARMLESS_TICKS
         });
-        drop(state);
         let subject =
             Arc::new(Subject { entry: Entry { trace, query }, text, is_harmless, control, encoded: OnceLock::new() });
         Work(Steps { running: self.clone(), subject })
@@ -123,14 +126,14 @@ impl Running {
         if self.0.ended.contains(&trace) {
             return Involvement::Ended;
         }
-        let state = self.0.state();
-        let has_step = state.steps.iter().flatten().any(|step| step.work.entry.trace == trace);
-        if has_step || state.requests.contains_key(&trace) { Involvement::Running } else { Involvement::Idle }
+        let shard = self.0.shard(trace);
+        let has_step = shard.steps.iter().flatten().any(|step| step.work.entry.trace == trace);
+        if has_step || shard.requests.contains_key(&trace) { Involvement::Running } else { Involvement::Idle }
     }
 
     /// The node stops for a reason of its own: no query is to blame if its process ends now.
     pub fn close(&self) {
-        self.0.state().is_closed = true;
+        self.0.is_closed.store(true, Relaxed);
         self.0.journal.iter().for_each(Journal::close);
     }
 
@@ -146,8 +149,23 @@ impl std::fmt::Debug for Running {
 }
 
 impl Shared {
-    pub fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn shard(&self, trace: u128) -> MutexGuard<'_, Shard> {
+        self.shards.of(trace as u64)
+    }
+
+    /// The steps that run now, each with its slot in the journal.
+    pub fn steps(&self) -> Vec<(usize, Step)> {
+        let mut all = Vec::new();
+        for (first, shard) in self.shards.each().enumerate() {
+            let slots = (first..).step_by(SHARDS);
+            all.extend(slots.zip(&shard.steps).filter_map(|(slot, step)| Some((slot, step.clone()?))));
+        }
+        all
+    }
+
+    /// Lends the place of the step with a slot.
+    pub fn at_slot<T>(&self, slot: usize, change: impl FnOnce(&mut Option<Step>) -> T) -> T {
+        change(&mut self.shards.of(slot as u64).steps[slot / SHARDS])
     }
 
     pub fn write(&self, slot: usize, work: &Subject) {
@@ -173,9 +191,9 @@ impl Work {
     /// The work has run to its end.
     pub fn completed(&self) {
         let Subject { text, entry, .. } = &*self.0.subject;
-        let mut state = self.0.running.0.state();
-        let completed = Completed { text: *text, trace: entry.trace, tick: state.ticks };
-        state.completed.insert(text % COMPLETED_MAX, completed);
+        let shared = &self.0.running.0;
+        let completed = Completed { text: *text, trace: entry.trace, tick: shared.ticks.load(Relaxed) };
+        shared.completed.of(*text).insert(text % COMPLETED_MAX, completed);
     }
 }
 
@@ -183,7 +201,8 @@ impl Drop for Work {
     fn drop(&mut self) {
         let Steps { running, subject } = &self.0;
         subject.control.stop();
-        let (requests, trace) = (&mut running.0.state().requests, subject.entry.trace);
+        let trace = subject.entry.trace;
+        let requests = &mut running.0.shard(trace).requests;
         if let Some(count) = requests.remove(&trace).filter(|count| *count > 1) {
             requests.insert(trace, count - 1);
         }
@@ -198,14 +217,17 @@ impl Steps {
         let is_in_journal = !self.subject.is_harmless;
         let (work, clock) = (self.subject.clone(), ThreadClock::current());
         let slot = {
-            let State { steps, steps_begun, .. } = &mut *shared.state();
+            let trace = self.subject.entry.trace;
+            let first = (trace % SHARDS as u128) as usize;
+            let Shard { steps, steps_begun, .. } = &mut *shared.shard(trace);
             *steps_begun += 1;
-            let slot = steps.iter().position(Option::is_none).unwrap_or_else(|| {
+            let number = *steps_begun * SHARDS as u64 + first as u64;
+            let position = steps.iter().position(Option::is_none).unwrap_or_else(|| {
                 steps.push(None);
                 steps.len() - 1
             });
-            steps[slot] = Some(Step { number: *steps_begun, work, thread, clock, is_in_journal });
-            slot
+            steps[position] = Some(Step { number, work, thread, clock, is_in_journal });
+            position * SHARDS + first
         };
         let _taken = Taken { shared, slot, is_in_journal };
         if is_in_journal {
@@ -225,16 +247,16 @@ struct Taken<'a> {
 impl Drop for Taken<'_> {
     fn drop(&mut self) {
         let free = || self.shared.journal.iter().for_each(|journal| journal.free(self.slot));
-        // Mostly without the lock, which all threads need.
+        // Mostly without the lock, which other threads need.
         if self.is_in_journal {
             free();
         }
-        let mut state = self.shared.state();
-        let was_added_by_watchdog =
-            state.steps[self.slot].take().is_some_and(|step| step.is_in_journal) && !self.is_in_journal;
-        if was_added_by_watchdog {
-            free();
-        }
+        self.shared.at_slot(self.slot, |step| {
+            let was_added_by_watchdog = step.take().is_some_and(|step| step.is_in_journal) && !self.is_in_journal;
+            if was_added_by_watchdog {
+                free();
+            }
+        });
     }
 }
 
@@ -269,6 +291,28 @@ mod tests {
     }
 
     #[test]
+    fn the_steps_of_all_shards_have_slots_of_their_own() {
+        fn nested(works: &[Work], innermost: &dyn Fn()) {
+            match works {
+                [first, rest @ ..] => first.steps().run(Thread::Blocking, || nested(rest, innermost)),
+                [] => innermost(),
+            }
+        }
+        with_journal(|running, suspects| {
+            let begin =
+                |trace: u128| running.begin(trace * 3, query_text(&trace.to_string()), None, Control::default());
+            nested(&Vec::from_iter((0..100).map(begin)), &|| {
+                assert_eq!(std::collections::BTreeSet::from_iter(suspects()).len(), 100);
+                let is_own = |(slot, step): &(usize, Step)| {
+                    running.0.at_slot(*slot, |own| own.as_ref().unwrap().number) == step.number
+                };
+                assert_eq!(running.0.steps().into_iter().filter(is_own).count(), 100);
+            });
+            assert!(suspects().is_empty());
+        });
+    }
+
+    #[test]
     fn a_text_that_another_request_has_just_completed_is_no_suspect() {
         with_journal(|running, suspects| {
             let is_suspect = |trace, piece| {
@@ -277,7 +321,7 @@ mod tests {
             };
             running.begin(1, query_text("a"), None, Control::default()).completed();
             assert_eq!([is_suspect(2, None), is_suspect(1, None), is_suspect(2, Some("b"))], [false, true, true]);
-            running.0.state().ticks += HARMLESS_TICKS;
+            running.0.ticks.fetch_add(HARMLESS_TICKS, Relaxed);
             assert!(is_suspect(2, None));
         });
     }

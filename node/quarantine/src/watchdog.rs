@@ -15,6 +15,7 @@ use beam_wire::message::contain::Incident;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -106,16 +107,13 @@ impl Watched {
 impl Watchdog {
     /// Looks at all steps. False if the node has stopped.
     fn look(&mut self, running: &Shared) -> bool {
-        let steps = {
-            let mut state = running.state();
-            if state.is_closed {
-                return false;
-            }
-            state.ticks += 1;
-            state.steps.clone()
-        };
-        self.watched.retain(|number, _| steps.iter().flatten().any(|step| step.number == *number));
-        for (slot, step) in steps.iter().enumerate().filter_map(|(slot, step)| Some((slot, step.as_ref()?))) {
+        if running.is_closed.load(Relaxed) {
+            return false;
+        }
+        running.ticks.fetch_add(1, Relaxed);
+        let steps = running.steps();
+        self.watched.retain(|number, _| steps.iter().any(|(_, step)| step.number == *number));
+        for (slot, step) in steps.iter().map(|(slot, step)| (*slot, step)) {
             let watched = self.watched.entry(step.number).or_default();
             let is_overdue = step.thread == Thread::Network || step.work.control.is_stopped();
             watched.advance(step.clock.read(), is_overdue);
@@ -166,9 +164,7 @@ impl Watchdog {
 
 /// Changes a step and its slot, unless it has ended meanwhile.
 fn while_in_slot(running: &Shared, slot: usize, step: &Step, change: impl FnOnce(&mut Step)) {
-    if let Some(step) = running.state().steps[slot].as_mut().filter(|current| current.number == step.number) {
-        change(step);
-    }
+    running.at_slot(slot, |current| current.as_mut().filter(|current| current.number == step.number).map(change));
 }
 
 /// Reads the processor time of one thread, from any thread.

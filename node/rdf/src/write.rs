@@ -6,6 +6,7 @@
 mod binary;
 mod csv;
 mod document;
+mod json;
 mod jsonld;
 mod namespaces;
 pub mod patch;
@@ -22,6 +23,7 @@ use super::format::Format;
 use beam_wire::term::{Term, TermError};
 pub use binary::BinaryRdf;
 pub(crate) use document::Document;
+use json::Json;
 pub(crate) use namespaces::Declare;
 use oxrdf::Variable;
 pub use rdfjson::RdfJson;
@@ -100,6 +102,7 @@ pub struct Rows<W: Write> {
 }
 
 enum RowOutput<W: Write> {
+    Json(Json<W>),
     Csv(Csv<W>),
     Table(Table<W>),
     Thrift(Thrift<W>),
@@ -123,7 +126,7 @@ impl<W: Write> Rows<W> {
         let output = match format {
             RowFormat::Csv => RowOutput::Csv(Csv::start(output, names, false)?),
             RowFormat::Spreadsheet => RowOutput::Csv(Csv::start(output, names, true)?),
-            RowFormat::Json => RowOutput::Library(library(QueryResultsFormat::Json, output)?),
+            RowFormat::Json => RowOutput::Json(Json::start(output, names)?),
             RowFormat::Tsv => RowOutput::Library(library(QueryResultsFormat::Tsv, output)?),
             RowFormat::Xml => RowOutput::Library(library(QueryResultsFormat::Xml, output)?),
             RowFormat::Table => RowOutput::Table(Table::start(output, names)),
@@ -153,6 +156,7 @@ impl<W: Write> Rows<W> {
             return Err(WriteError::Row(format!("{} terms for {} variables", row.len(), self.variables.len())));
         }
         let output = match &mut self.output {
+            RowOutput::Json(output) => return output.write(row),
             RowOutput::Csv(output) => return Ok(output.write(row)?),
             RowOutput::Table(output) => return Ok(output.write(row)?),
             RowOutput::Thrift(output) => return Ok(output.row(row)?),
@@ -177,6 +181,7 @@ impl<W: Write> Rows<W> {
     /// If the output fails.
     pub fn finish(self) -> Result<W, WriteError> {
         Ok(match self.output {
+            RowOutput::Json(json) => json.finish()?,
             RowOutput::Csv(csv) => csv.output,
             RowOutput::Table(table) => table.finish()?,
             RowOutput::Thrift(Thrift(output)) => output,

@@ -78,6 +78,15 @@ impl Cluster {
         Cluster::run(node.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(cores))
     }
 
+    /// One datacenter with so many views that hold everything. They share their cores, which are too many to be busy.
+    pub fn with_replicas(replicas: usize, sizes: Sizes) -> Cluster {
+        let mut builder = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log, Role::Api]);
+        for i in 0..replicas {
+            builder = builder.node(&format!("view-{i}"), "a", &[Role::View]);
+        }
+        Cluster::run(builder.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(8))
+    }
+
     fn run(builder: TopologyBuilder, sizes: Sizes, cores: Cores) -> Cluster {
         let (topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
         let runtime =

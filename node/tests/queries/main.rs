@@ -15,6 +15,7 @@ mod partitioned;
 mod search;
 mod shapes;
 mod shapes_generated;
+mod split;
 mod sweeps;
 mod threads;
 mod union;

@@ -41,6 +41,7 @@ mod slow_links;
 mod small_graphs;
 mod space;
 mod spatial;
+mod split;
 mod status;
 mod survivors;
 mod texts;

@@ -22,6 +22,9 @@ use beam_wire::topology::Topology;
 use beam_wire::{Name, Range, Term, TermId};
 use std::time::Duration;
 
+/// These need replicas that hold everything, as in `node/tests/queries/split.rs`.
+const SIZES_OF_SPLITS: [Size; 2] = [Size::SplitWork, Size::SplitBytes];
+
 const PATIENCE: Duration = Duration::from_secs(60);
 /// After this time without writes, views have done their background work.
 const REST: Duration = Duration::from_secs(10);
@@ -100,7 +103,8 @@ async fn story(world: SimWorld) -> Result<()> {
         ensure!(lines == Vec::from_iter(triples.iter().map(|triple| format!("{triple} <{graph}> ."))), "{lines:?}");
     }
 
-    let uncrossed = Vec::from_iter(sizes.never_reached().into_iter().filter(|size| !SIZES_OF_REQUESTS.contains(size)));
+    let is_crossed_elsewhere = |size: &Size| SIZES_OF_REQUESTS.contains(size) || SIZES_OF_SPLITS.contains(size);
+    let uncrossed = Vec::from_iter(sizes.never_reached().into_iter().filter(|size| !is_crossed_elsewhere(size)));
     ensure!(uncrossed.is_empty(), "no work has crossed {uncrossed:?}");
     Ok(())
 }

@@ -16,12 +16,14 @@ mod control;
 mod dns;
 mod random;
 pub mod runtime;
+mod sharded;
 #[cfg(feature = "sim")]
 pub mod sim;
 mod sizes;
 pub mod sockets;
 mod steady;
 pub mod tasks;
+mod timeout;
 mod trace;
 pub mod transmit;
 pub mod wan;
@@ -29,6 +31,7 @@ mod watched;
 
 pub use control::Control;
 pub use dns::{Dns, DnsError, HostError, SrvAnswer, SrvTarget};
+pub use sharded::{SHARDS, Sharded};
 pub use sizes::{Size, Sizes};
 pub use sockets::{Sockets, UdpSockets};
 #[allow(deprecated, reason = "released programs use the old name")]
@@ -39,7 +42,7 @@ pub use tasks::{Task, TaskExit, Tasks};
 pub use trace::TraceContext;
 pub use watched::Watched;
 
-use futures::future::{BoxFuture, FutureExt, lazy};
+use futures::future::{BoxFuture, FutureExt};
 use random::RandomSource;
 use rustls::crypto::CryptoProvider;
 use rustls::time_provider::TimeProvider;
@@ -51,6 +54,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tasks::{Job, Outcome, Priority, unbox};
+use timeout::{Limit, Timeout};
 use tokio::time::Instant;
 use tokio::time::error::Elapsed;
 
@@ -195,7 +199,7 @@ impl Env {
         duration: Duration,
         future: F,
     ) -> impl Future<Output = Result<F::Output, Elapsed>> {
-        lazy(move |_| tokio::time::timeout_at(now() + duration, future)).flatten()
+        Timeout::new(Limit::After(duration), future)
     }
 
     /// Awaits `future`, and cancels it at an instant.
@@ -204,8 +208,7 @@ impl Env {
         instant: Instant,
         future: F,
     ) -> impl Future<Output = Result<F::Output, Elapsed>> {
-        // An `async fn` would have room for the future twice.
-        lazy(move |_| tokio::time::timeout_at(instant, future)).flatten()
+        Timeout::new(Limit::At(instant), future)
     }
 
     /// 64 random bits.

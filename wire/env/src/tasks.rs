@@ -1,6 +1,6 @@
 //! Task supervision. This is the only place that spawns tasks and threads. Every task has a name and belongs to an environment.
 
-use super::{Env, Inner};
+use super::{Env, Inner, Sharded};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use std::any::Any;
@@ -9,6 +9,8 @@ use std::fmt::Display;
 use std::future::{Future, poll_fn};
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, Weak};
 use tokio::runtime::Runtime;
 use tokio::sync::Notify;
@@ -42,6 +44,13 @@ pub struct Task {
 
 #[derive(Default)]
 struct Shared {
+    /// The number of the next task, and how many run.
+    next: AtomicU64,
+    count: AtomicUsize,
+    /// By their numbers. A task has no handle while it is being spawned.
+    running: Sharded<BTreeMap<u64, Option<AbortHandle>>>,
+    /// No new tasks start.
+    is_killed: AtomicBool,
     state: Mutex<State>,
     /// The first critical task has ended, or no task is left.
     changed: Notify,
@@ -49,12 +58,7 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
-    next: u64,
-    /// A task has no handle while it is being spawned.
-    running: BTreeMap<u64, Option<AbortHandle>>,
     children: Vec<Weak<Inner>>,
-    /// No new tasks start.
-    killed: bool,
     panics: u64,
     ended: Option<TaskExit>,
 }
@@ -68,9 +72,8 @@ impl Tasks {
         let mut state = self.shared.state();
         state.children.retain(|c| c.strong_count() > 0);
         state.children.push(Arc::downgrade(child));
-        let killed = state.killed;
         drop(state);
-        if killed {
+        if self.is_killed() {
             child.tasks.kill();
         }
     }
@@ -132,7 +135,7 @@ impl Tasks {
         let env = Env { inner: self.env.upgrade().expect("the Env exists while its tasks are borrowed") };
         let id = self.shared.enter();
         let leave = Leave { shared: self.shared.clone(), id };
-        // A runtime that shuts down drops the task at once, which locks the state. So the state must not be locked here.
+        // A runtime that shuts down drops the task at once, which locks its shard. So that must not be locked here.
         let handle = spawn(async move {
             let _leave = leave;
             let mut task = pin!(env.scope(task));
@@ -145,9 +148,9 @@ impl Tasks {
             })
             .await
         });
-        let mut state = self.shared.state();
-        state.running.entry(id).and_modify(|slot| *slot = Some(handle.abort_handle()));
-        if state.killed {
+        self.shared.running.of(id).entry(id).and_modify(|slot| *slot = Some(handle.abort_handle()));
+        // A kill that has missed the handle has set the flag before.
+        if self.is_killed() {
             handle.abort();
         }
         handle
@@ -172,28 +175,25 @@ impl Tasks {
 
     /// Aborts all tasks at once, as a crash would, including those of child environments. No new tasks start.
     pub fn kill(&self) {
-        let (running, children) = {
-            let mut state = self.shared.state();
-            state.killed = true;
-            (state.running.values().flatten().cloned().collect::<Vec<_>>(), std::mem::take(&mut state.children))
-        };
-        for handle in running {
-            handle.abort();
-        }
+        self.shared.is_killed.store(true, SeqCst);
+        // A simulation depends on the order in which tasks end.
+        let running = BTreeMap::from_iter(self.shared.running.each().flat_map(|shard| shard.clone()));
+        running.into_values().flatten().for_each(|handle| handle.abort());
+
+        let children = self.shared.state().children.clone();
         for child in children.iter().filter_map(Weak::upgrade) {
             child.tasks.kill();
         }
-        self.shared.state().children = children;
     }
 
     /// Whether [`Tasks::kill`] was called.
     pub fn is_killed(&self) -> bool {
-        self.shared.state().killed
+        self.shared.is_killed.load(SeqCst)
     }
 
     /// Waits until all tasks have ended, including those of child environments.
     pub async fn join(&self) {
-        self.shared.wait(|state| state.running.is_empty().then_some(())).await;
+        self.shared.wait(|_| (self.shared.count.load(SeqCst) == 0).then_some(())).await;
         let children = self.shared.state().children.clone();
         for child in children.iter().filter_map(Weak::upgrade) {
             Box::pin(child.tasks.join()).await;
@@ -202,9 +202,7 @@ impl Tasks {
 
     /// The number of tasks that run, including those of child environments.
     pub fn count(&self) -> usize {
-        let state = self.shared.state();
-        let (own, children) = (state.running.len(), state.children.clone());
-        drop(state);
+        let (own, children) = (self.shared.count.load(SeqCst), self.shared.state().children.clone());
         own + children.iter().filter_map(Weak::upgrade).map(|child| child.tasks.count()).sum::<usize>()
     }
 
@@ -253,10 +251,9 @@ impl Shared {
 
     /// Lists a task that is about to be spawned.
     fn enter(&self) -> u64 {
-        let mut state = self.state();
-        let id = state.next;
-        state.next += 1;
-        state.running.insert(id, None);
+        let id = self.next.fetch_add(1, SeqCst);
+        self.count.fetch_add(1, SeqCst);
+        self.running.of(id).insert(id, None);
         id
     }
 
@@ -282,9 +279,8 @@ struct Leave {
 
 impl Drop for Leave {
     fn drop(&mut self) {
-        let mut state = self.shared.state();
-        state.running.remove(&self.id);
-        if state.running.is_empty() {
+        self.shared.running.of(self.id).remove(&self.id);
+        if self.shared.count.fetch_sub(1, SeqCst) == 1 {
             self.shared.changed.notify_waiters();
         }
     }

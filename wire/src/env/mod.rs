@@ -12,4 +12,6 @@ pub use beam_env::{
     Control, Dns, DnsError, Env, HostError, Size, Sizes, Sockets, SrvAnswer, SrvTarget, Task, TaskExit, Tasks,
     UdpSockets, Watched,
 };
+#[doc(hidden)]
+pub use beam_env::{SHARDS, Sharded};
 pub use beam_env::{sockets, tasks, wan};

@@ -58,6 +58,8 @@ pub mod search;
 pub mod space;
 #[doc(hidden)]
 pub mod spatial;
+#[doc(hidden)]
+pub mod split;
 pub mod support;
 pub mod tagged;
 #[doc(hidden)]

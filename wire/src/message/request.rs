@@ -11,6 +11,7 @@ use super::log::Place;
 use super::open::{ApiBegin, ApiCommit, ApiStep, EditsPiece, Opened, StepReply, TransactionKey};
 use super::query::{AdjacencyLists, Piece, QueryPlan, ResultChunk, Traversal, Wanted};
 use super::scope::{GraphSet, Scope};
+use super::split::Split;
 use super::tagged::{Tagged, calls_with_options, options};
 use super::view::TermsChunk;
 use super::{Call, Kind};
@@ -132,6 +133,8 @@ options! {
         11 required solves_update: bool,
         /// What will do instead of the latest version.
         12 ignorable bounded: Option<Bounded>,
+        /// For a view: its part in a query that is split over replicas. Only a view that knows this option gets a share.
+        13 ignorable split: Option<Split>,
     }
 }
 

@@ -1,26 +1,21 @@
 //! The reader of frames without a connection, for the fuzz target in `tests/fuzz`.
 
 use super::frame::{FrameError, FrameReader};
+use super::pipe;
 use super::serve::first_frame;
 use super::stream::Input;
 use crate::CallError;
 use bytes::Bytes;
 use futures::FutureExt;
 use std::sync::Arc;
-use tokio::sync::mpsc;
 
 /// Reads a stream that arrives in these packets, as a node reads a call. Returns the request and the payloads after it.
 ///
 /// # Errors
 /// If the stream is not a call.
 pub fn read_frames<'a>(packets: impl IntoIterator<Item = &'a [u8]>) -> Result<Vec<Bytes>, CallError> {
-    let packets: Vec<Bytes> = packets.into_iter().map(Bytes::copy_from_slice).collect();
-    let (sender, receiver) = mpsc::channel(packets.len().max(1));
-    for packet in packets {
-        sender.try_send(packet).expect("the channel has room for all packets");
-    }
-    drop(sender);
-    let mut reader = FrameReader::of_requests(Input::Memory(receiver), Arc::default());
+    let packets = pipe::Reader::of(packets.into_iter().map(Bytes::copy_from_slice).collect());
+    let mut reader = FrameReader::of_requests(Input::Memory(packets), Arc::default());
     let reading = async {
         let (_, request) = first_frame(&mut reader).await?;
         let mut payloads = vec![request];

@@ -27,6 +27,7 @@ mod frame;
 pub mod fuzzing;
 pub mod peer;
 pub mod peers;
+mod pipe;
 #[doc(hidden)]
 pub mod principal;
 pub mod serve;

@@ -23,6 +23,7 @@ use crate::identity::{Identity, Role};
 use crate::ids::Name;
 use crate::message::Call;
 use crate::message::support::Support;
+use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard, ShardedLockWriteGuard};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -33,7 +34,7 @@ use places::{Admission, Place, Places};
 use quinn::{Connection, VarInt};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::Instant;
@@ -93,7 +94,8 @@ struct Inner {
     places: Arc<Places>,
     waiting: Arc<Semaphore>,
     opened: Arc<Opened>,
-    state: Mutex<State>,
+    /// Each call reads it, so each thread has a lock of its own for that.
+    state: ShardedLock<State>,
 }
 
 #[derive(Default)]
@@ -127,7 +129,7 @@ impl Peers {
     pub fn start(env: Env, endpoint: Endpoint, service: Arc<dyn Service>) -> Peers {
         let (places, waiting) = (Arc::default(), Arc::new(Semaphore::new(WAITING_MAX)));
         let opened = Arc::new(Opened::new(endpoint.connections_max()));
-        let inner = Inner { env, endpoint, service, places, waiting, opened, state: Mutex::default() };
+        let inner = Inner { env, endpoint, service, places, waiting, opened, state: ShardedLock::default() };
         let peers = Peers { inner: Arc::new(inner) };
         // The task ends when the endpoint is closed, or with its environment.
         peers.inner.env.tasks().serve("quic.accept", peers.clone().accept()).detach();
@@ -181,12 +183,18 @@ impl Peers {
     /// # Errors
     /// If no address leads to the target. For 200 ms after a failure, further calls fail immediately with the same error.
     pub async fn peer(&self, target: &Target, lane: Lane) -> Result<Peer, CallError> {
+        let found = self.inner.read().find(target, lane);
+        if let Some(peer) = found {
+            if peer.lifetime().take_attempt(self.inner.env.unix_time()) {
+                self.replace(target.clone(), lane, Some(peer.lifetime().ends()));
+            }
+            return Ok(peer);
+        }
+
         let dial = {
             let mut state = self.inner.state();
+            // Another caller may have connected meanwhile.
             if let Some(peer) = state.find(target, lane) {
-                if peer.lifetime().take_attempt(self.inner.env.unix_time()) {
-                    self.replace(target.clone(), lane, Some(peer.lifetime().ends()));
-                }
                 return Ok(peer);
             }
             let key = (target.clone(), lane);
@@ -485,8 +493,18 @@ fn alternating(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
 }
 
 impl Inner {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no panic while the state is locked")
+    fn state(&self) -> ShardedLockWriteGuard<'_, State> {
+        self.state.write().expect("no panic while the state is locked")
+    }
+
+    fn read(&self) -> ShardedLockReadGuard<'_, State> {
+        self.state.read().expect("no panic while the state is locked")
+    }
+
+    /// See [`State::budget`].
+    fn budget(&self, peer: &Identity) -> Arc<Budget> {
+        let known = self.read().budgets.get(peer).and_then(Weak::upgrade);
+        known.unwrap_or_else(|| self.state().budget(peer))
     }
 }
 

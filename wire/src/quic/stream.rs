@@ -1,34 +1,32 @@
 //! The bytes of one direction of a call: on a QUIC stream, or in memory if a node calls itself.
 
 use super::frame::{FrameError, reason};
+use super::pipe;
 use bytes::{Bytes, BytesMut};
 use futures::FutureExt;
+use futures::future::OptionFuture;
 use quinn::{ReadError, RecvStream, SendStream, VarInt, WriteError};
 use std::pin::pin;
 use std::task::{Context, Poll, ready};
-use tokio::sync::mpsc;
 
 /// The maximum number of chunks to read from quinn at once.
 const CHUNKS: usize = 32;
 
-/// The writes that wait in memory for their reader.
-const WRITES_MAX: usize = 8;
-
 pub(super) enum Input {
     Quic(RecvStream),
-    Memory(mpsc::Receiver<Bytes>),
+    Memory(pipe::Reader),
 }
 
 pub(super) enum Output {
     Quic(SendStream),
     /// None after the end.
-    Memory(Option<mpsc::Sender<Bytes>>),
+    Memory(Option<pipe::Writer>),
 }
 
-/// A stream in memory. A reset looks like its end: the reader notices that the last frame is missing.
-pub(super) fn pipe() -> (Output, Input) {
-    let (sender, receiver) = mpsc::channel(WRITES_MAX);
-    (Output::Memory(Some(sender)), Input::Memory(receiver))
+/// A stream in memory.
+pub(super) fn in_memory() -> (Output, Input) {
+    let (writer, reader) = pipe::pipe();
+    (Output::Memory(Some(writer)), Input::Memory(reader))
 }
 
 impl From<RecvStream> for Input {
@@ -48,8 +46,8 @@ impl Input {
     pub fn poll_read(&mut self, cx: &mut Context<'_>, buffer: &mut BytesMut) -> Poll<Result<bool, FrameError>> {
         let stream = match self {
             Input::Quic(stream) => stream,
-            Input::Memory(receiver) => {
-                let chunk = ready!(receiver.poll_recv(cx));
+            Input::Memory(reader) => {
+                let chunk = ready!(reader.poll_read(cx));
                 return Poll::Ready(Ok(chunk.map(|chunk| buffer.unsplit(chunk.into())).is_some()));
             }
         };
@@ -68,7 +66,7 @@ impl Input {
         match self {
             // Fails only if the stream has already ended.
             Input::Quic(stream) => drop(stream.stop(why)),
-            Input::Memory(receiver) => receiver.close(),
+            Input::Memory(reader) => reader.stop(),
         }
     }
 }
@@ -92,9 +90,10 @@ impl Output {
                 Err(WriteError::ConnectionLost(e)) => Err(FrameError::Lost(e)),
                 Err(WriteError::ClosedStream | WriteError::ZeroRttRejected) => Err(FrameError::Ended),
             },
-            Output::Memory(sender) => {
-                let room = sender.as_ref().ok_or(FrameError::Ended)?.reserve().await;
-                room.map(|room| room.send(std::mem::take(bytes))).map_err(|_| FrameError::Aborted(reason::CANCELLED))
+            Output::Memory(writer) => {
+                let writer = writer.as_mut().ok_or(FrameError::Ended)?;
+                let written = std::future::poll_fn(|cx| writer.poll_write(cx, bytes)).await;
+                written.map_err(|pipe::Stopped| FrameError::Aborted(reason::CANCELLED))
             }
         }
     }
@@ -102,7 +101,7 @@ impl Output {
     pub fn finish(&mut self) -> Result<(), FrameError> {
         match self {
             Output::Quic(stream) => stream.finish().map_err(|_| FrameError::Ended),
-            Output::Memory(sender) => sender.take().map(drop).ok_or(FrameError::Ended),
+            Output::Memory(writer) => writer.take().map(drop).ok_or(FrameError::Ended),
         }
     }
 
@@ -110,7 +109,7 @@ impl Output {
         match self {
             // Fails only if the stream has already ended.
             Output::Quic(stream) => drop(stream.reset(why)),
-            Output::Memory(sender) => *sender = None,
+            Output::Memory(writer) => *writer = None,
         }
     }
 
@@ -125,14 +124,8 @@ impl Output {
                 };
                 stream.stopped().then(unless_complete).left_future()
             }
-            Output::Memory(sender) => {
-                let sender = sender.clone();
-                let closed = async move {
-                    if let Some(sender) = sender {
-                        sender.closed().await
-                    }
-                };
-                closed.right_future()
+            Output::Memory(writer) => {
+                OptionFuture::from(writer.as_ref().map(pipe::Writer::stopped)).map(drop).right_future()
             }
         }
     }

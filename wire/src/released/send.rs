@@ -163,6 +163,7 @@ fn query_with(ApiEvaluate { body, position, options }: ApiEvaluate) -> Result<Ap
         notices: _,
         solves_update: _,
         bounded: _,
+        split: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let options = RequestOptions { union_default_graph, protects_settings: false, tenant, federates, infer, purpose };
@@ -183,6 +184,7 @@ fn view_query(ViewEvaluate { body, at, wanted, repeatable, options }: ViewEvalua
         notices: _,
         solves_update: _,
         bounded: _,
+        split: _,
     } = options;
     let (sparql, purpose) = text_of(body)?;
     let query = ViewQuery { at, sparql, base_iri, scope, wanted, repeatable };

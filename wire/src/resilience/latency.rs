@@ -78,7 +78,8 @@ impl Latency {
             return self.options.assumed / OPTIMISM;
         }
         let most = self.percentile(50) * OUTLIER;
-        let each = self.counts.iter().enumerate().map(|(i, n)| upper_bound(i).min(most).as_secs_f64() * f64::from(*n));
+        let filled = self.counts.iter().enumerate().filter(|(_, n)| **n > 0);
+        let each = filled.map(|(i, n)| upper_bound(i).min(most).as_secs_f64() * f64::from(*n));
         Duration::from_secs_f64(each.sum::<f64>() / f64::from(self.total))
     }
 }

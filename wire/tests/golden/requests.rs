@@ -11,6 +11,7 @@ use beam_wire::message::notice::{Noticed, UnusableGeometries};
 use beam_wire::message::query::{Traversal, Wanted};
 use beam_wire::message::request::*;
 use beam_wire::message::scope::Scope;
+use beam_wire::message::split::{Cut, Offer, Split, SplitReply};
 use beam_wire::message::support::Support;
 use beam_wire::message::tagged::Encoded;
 use beam_wire::{Position, Range, Term, TermId, TransactionId};
@@ -57,6 +58,22 @@ pub fn add(samples: &mut Samples) {
     let solving = QueryOptions { solves_update: true, ..QueryOptions::default() };
     let solving = ViewEvaluate { body: body(), at, wanted: Wanted::Result, repeatable: false, options: solving };
     samples.text("ViewEvaluate", "update", hex(&Encoded::of(&solving).bytes()));
+
+    let cut = Cut { plan: u64::MAX, join: 7, step: 1, variable: 4, now: Duration::from_millis(1500) };
+    let offer = Offer { cut, bounds: std::array::from_fn(|i| TermId([i as u8; 17])) };
+    let share = offer.shares(3, 3000).remove(1);
+    samples.add("one", cut);
+    samples.add("one", offer.clone());
+    samples.add("one", share.clone());
+    samples.add("Allowed", Split::Allowed);
+    samples.add("Share", Split::Share(share));
+    samples.add("Finish", Split::Finish(cut, vec![b"rows"[..].into()]));
+    samples.add("Offer", SplitReply::Offer(Box::new(offer)));
+    samples.add("Rows", SplitReply::Rows(b"rows"[..].into()));
+    samples.add("Declined", SplitReply::Declined);
+    let offering = QueryOptions { split: Some(Split::Allowed), ..QueryOptions::default() };
+    let offering = ViewEvaluate { body: body(), at, wanted: Wanted::Result, repeatable: false, options: offering };
+    samples.text("ViewEvaluate", "split", hex(&Encoded::of(&offering).bytes()));
 
     let QueryOptions { base_iri, scope, union_default_graph, infer, tenant, federates, .. } = options;
     let condition = Some(Condition { since: at, reads: vec![300], receipt: None });

@@ -2,6 +2,7 @@
 
 mod registry;
 mod resume;
+mod split;
 mod whole;
 
 pub use registry::Registry;
@@ -184,6 +185,9 @@ impl Queries {
                     Code::Invalid,
                     "only a view returns the rows of an update: send a SELECT",
                 ));
+            }
+            if options.split.is_some() {
+                return Err(CallError::never(Code::Invalid, "only an api node splits a query: leave that option out"));
             }
             let bounded = options.bounded.take();
             let reads = options.in_transaction || open.is_some();

@@ -3,13 +3,13 @@
 //! A text may quote data. So a query that began before `beam erase` is listed only while it runs.
 
 use beam_quarantine::Quarantine;
-use beam_wire::env::Control;
-use beam_wire::env::Env;
+use beam_wire::env::{Control, Env, Sharded};
 use beam_wire::message::query::QueryRecord;
 use beam_wire::{CallError, Code, Name};
+use crossbeam_utils::sync::ShardedLock;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -23,16 +23,23 @@ pub struct Registry {
     env: Env,
     /// The quarantine, which the registry notifies of each erasure.
     quarantine: Arc<Quarantine>,
-    state: Mutex<State>,
+    running: Sharded<BTreeMap<u64, Running>>,
+    /// Most queries only read it, to find that they were too quick.
+    ended: ShardedLock<Ended>,
 }
 
 #[derive(Default)]
-struct State {
-    running: BTreeMap<u64, Running>,
-    /// Slowest first, each with its end.
-    ended: Vec<(Instant, QueryRecord)>,
-    /// The time of the last erasure. All ended queries began after it.
+struct Ended {
+    /// Slowest first, each with the time at which it is forgotten.
+    slowest: Vec<(Instant, QueryRecord)>,
+    /// The time of the last erasure that it knows. All its queries began after that.
     erased_at: Duration,
+}
+
+impl Ended {
+    fn recent(&self, now: Instant, erased_at: Duration) -> impl Iterator<Item = &(Instant, QueryRecord)> {
+        self.slowest.iter().filter(move |(forgotten_at, _)| now < *forgotten_at && self.erased_at == erased_at)
+    }
 }
 
 struct Running {
@@ -56,43 +63,51 @@ pub struct Entry<'a> {
 
 impl Registry {
     pub fn new(env: &Env, quarantine: Arc<Quarantine>) -> Registry {
-        Registry { env: env.clone(), quarantine, state: Mutex::default() }
+        Registry { env: env.clone(), quarantine, running: Sharded::default(), ended: ShardedLock::default() }
     }
 
     pub fn enter(&self, client: &Name, sparql: &str, control: &Control) -> Entry<'_> {
         let (id, (alive, cancelled)) = (self.env.random_u64(), oneshot::channel());
         let sparql = if sparql.len() <= TEXT_MAX { sparql.into() } else { sparql.chars().take(TEXT_MAX).collect() };
         let record = QueryRecord { id, client: client.clone(), sparql, time: Duration::ZERO, outcome: None };
-        let mut state = self.state();
-        state
-            .running
+        self.running
+            .of(id)
             .insert(id, Running { record, since: self.env.now(), alive: Some(alive), control: control.clone() });
-        Entry { registry: self, id, cancelled, outcome: "abandoned", erased_at: state.erased_at }
+        Entry { registry: self, id, cancelled, outcome: "abandoned", erased_at: self.quarantine.erased_at() }
     }
 
     pub fn list(&self) -> Vec<QueryRecord> {
-        let (state, now) = (self.state(), self.env.now());
-        let ended = state.ended.iter().filter(|(end, _)| now - *end < RECENT).map(|(_, record)| record.clone());
-        state.running.values().map(|running| running.at(now)).chain(ended).collect()
+        let now = self.env.now();
+        let mut all = Vec::new();
+        self.running.each().for_each(|shard| all.extend(shard.values().map(|running| running.at(now))));
+        let ended = self.ended.read().unwrap_or_else(PoisonError::into_inner);
+        all.extend(ended.recent(now, self.quarantine.erased_at()).map(|(_, record)| record.clone()));
+        all
     }
 
     /// None if no such query runs.
     pub fn cancel(&self, id: u64) -> Option<QueryRecord> {
-        let mut state = self.state();
-        let running = state.running.get_mut(&id)?;
+        let mut shard = self.running.of(id);
+        let running = shard.get_mut(&id)?;
         running.alive = None;
         running.control.stop();
         Some(running.at(self.env.now()))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        let mut state = self.state.lock().expect("no holder panics");
-        let erased_at = self.quarantine.erased_at();
-        if state.erased_at != erased_at {
-            state.erased_at = erased_at;
-            state.ended.clear();
+    /// Keeps a query that began after the last erasure, if it is among the slowest.
+    fn remember(&self, record: QueryRecord, outcome: &str, now: Instant, erased_at: Duration) {
+        let is_too_quick = |ended: &Ended| {
+            ended.recent(now, erased_at).nth(SLOWEST - 1).is_some_and(|(_, last)| last.time >= record.time)
+        };
+        if is_too_quick(&self.ended.read().unwrap_or_else(PoisonError::into_inner)) {
+            return;
         }
-        state
+        let mut ended = self.ended.write().unwrap_or_else(PoisonError::into_inner);
+        let mut slowest = Vec::from_iter(ended.recent(now, erased_at).cloned());
+        slowest.push((now + RECENT, QueryRecord { outcome: Some(outcome.into()), ..record }));
+        slowest.sort_by_key(|(_, record)| Reverse(record.time));
+        slowest.truncate(SLOWEST);
+        *ended = Ended { slowest, erased_at };
     }
 }
 
@@ -123,17 +138,12 @@ impl Entry<'_> {
 
 impl Drop for Entry<'_> {
     fn drop(&mut self) {
-        let (State { running, ended, erased_at }, now) = (&mut *self.registry.state(), self.registry.env.now());
-        let Some(Running { record, since, .. }) = running.remove(&self.id) else { return };
-        if self.erased_at != *erased_at {
-            return;
+        let (registry, now) = (self.registry, self.registry.env.now());
+        let running = registry.running.of(self.id).remove(&self.id);
+        if let Some(Running { record, since, .. }) =
+            running.filter(|_| self.erased_at == registry.quarantine.erased_at())
+        {
+            registry.remember(QueryRecord { time: now - since, ..record }, self.outcome, now, self.erased_at);
         }
-        ended.retain(|(end, _)| now - *end < RECENT);
-        if ended.get(SLOWEST - 1).is_some_and(|(_, fastest)| fastest.time >= now - since) {
-            return;
-        }
-        ended.push((now, QueryRecord { time: now - since, outcome: Some(self.outcome.into()), ..record }));
-        ended.sort_by_key(|(_, record)| Reverse(record.time));
-        ended.truncate(SLOWEST);
     }
 }

@@ -1,10 +1,11 @@
 //! Has a view that holds everything run a whole query, and fetches the result page by page, as fast as it is read.
 //!
 //! The first page is hedged like a look-up. If a later one fails, the query starts again on any replica, and what was already
-//! returned is [skipped](super::resume).
+//! returned is [skipped](super::resume). A view may also answer that the query is better [split](super::split).
 
 use super::FORWARDED_BYTES_MAX;
 use super::resume::Returned;
+use super::split::{offer_in, runs_shares};
 use crate::source::Sources;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Memory, Reads, Summary};
@@ -16,6 +17,7 @@ use beam_wire::message::Kind;
 use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{ResultChunk, ViewNext};
 use beam_wire::message::request::{ReadPatterns, ViewEvaluate};
+use beam_wire::message::split::Split;
 use beam_wire::{CallError, Code, Name, Range, Space, Term, codec, released};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::time::Duration;
@@ -26,7 +28,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How often a query starts again without getting further.
 const RESTARTS_MAX: u32 = 3;
 
-fn runs_whole_queries(view: &View) -> bool {
+pub(super) fn runs_whole_queries(view: &View) -> bool {
     let holds = |space| view.status.serves.iter().any(|served| served.space == space && served.range == Range::ALL);
     released::runs_whole_queries(&view.record.support()) && Space::ALL.into_iter().all(holds)
 }
@@ -51,24 +53,37 @@ impl Sources {
     pub(crate) fn in_a_view<'a>(
         &'a self,
         env: &'a Env,
-        query: ViewEvaluate,
+        mut query: ViewEvaluate,
         exposure: &'a Exposure,
         deadline: Instant,
         tally: &'a Tally,
     ) -> BoxStream<'a, Result<Event, CallError>> {
         Box::pin(try_fn_stream(move |out| async move {
             let memory = Memory::new(self.limits.memory_bytes_max, self.limits.resources.pool.clone());
-            let (query, mut returned, mut has_head, mut restarts) =
-                (Whole { query, exposure }, Returned::new(memory), false, 0);
-            loop {
-                let mut chunks = self.chunks(env, &query, deadline, tally).await?;
+            query.options.split = self.may_split(&query).then_some(Split::Allowed);
+            let mut whole = Whole { query, exposure, dealt_to: None };
+            let (mut returned, mut has_head, mut restarts, mut shared_facts) = (Returned::new(memory), false, 0, 0);
+            'runs: loop {
+                let mut chunks = self.chunks(env, &whole, deadline, tally).await?;
                 let mut notice = None;
                 let mut reads = Reads::default();
                 let error = loop {
                     match chunks.next().await {
                         Ok(ResultChunk::Head(shape)) if !has_head => {
                             has_head = true;
+                            // If the query starts again, it must return a result.
+                            whole.query.options.split.take_if(|split| *split == Split::Allowed);
                             out.emit(Event::Head(shape)).await;
+                        }
+                        Ok(ResultChunk::Rows(rows))
+                            if !has_head && whole.query.options.split == Some(Split::Allowed) =>
+                        {
+                            drop(chunks);
+                            let shared =
+                                Box::pin(self.run_shares(env, &whole, &offer_in(&rows)?, deadline, tally)).await?;
+                            shared_facts = shared.as_ref().map_or(0, |shared| shared.facts);
+                            whole.query.options.split = shared.map(|shared| shared.finish);
+                            continue 'runs;
                         }
                         Ok(ResultChunk::Rows(rows)) => {
                             if let Some(sent) = UnusableGeometries::in_rows(&rows)? {
@@ -87,14 +102,14 @@ impl Sources {
                         Ok(ResultChunk::End { facts, mut plan }) => {
                             returned.end()?;
                             plan.iter_mut().take(1).for_each(|root| root.traffic = tally.take_traffic());
-                            out.emit(Event::End(Summary { facts, plan, reads, notice })).await;
+                            out.emit(Event::End(Summary { facts: facts + shared_facts, plan, reads, notice })).await;
                             return Ok(());
                         }
                         Ok(ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. }) => {}
                         Err(error) => break exposure.panics.count(error),
                     }
                 };
-                chunks.pass.take().into_iter().for_each(|pass| pass.failed(&error));
+                chunks.note_failure(&error);
                 exposure.check_losses()?;
                 restarts += 1;
                 if is_final(&error) || restarts > RESTARTS_MAX {
@@ -106,7 +121,7 @@ impl Sources {
         }))
     }
 
-    async fn chunks<'a>(
+    pub(super) async fn chunks<'a>(
         &'a self,
         env: &'a Env,
         query: &Whole<'a>,
@@ -122,7 +137,7 @@ impl Sources {
 }
 
 /// The result of one view. Dropping it ends the query there.
-struct Chunks<'a> {
+pub(super) struct Chunks<'a> {
     env: &'a Env,
     fanout: &'a Fanout,
     view: Option<View>,
@@ -134,7 +149,12 @@ struct Chunks<'a> {
 }
 
 impl Chunks<'_> {
-    async fn next(&mut self) -> Result<ResultChunk, CallError> {
+    /// The result has broken off, perhaps because its view was lost.
+    pub fn note_failure(&mut self, error: &CallError) {
+        self.pass.take().into_iter().for_each(|pass| pass.failed(error));
+    }
+
+    pub async fn next(&mut self) -> Result<ResultChunk, CallError> {
         let lost = || CallError::elsewhere(Code::Unavailable, "the view that runs the query does not answer");
         let silent = |_| CallError { code: Code::Disconnected, ..lost() };
         let chunk = self.page.next().ok_or_else(lost)?;
@@ -163,9 +183,12 @@ impl Drop for Chunks<'_> {
     }
 }
 
-struct Whole<'a> {
-    query: ViewEvaluate,
-    exposure: &'a Exposure,
+/// A question for a view that holds everything.
+pub(super) struct Whole<'a> {
+    pub query: ViewEvaluate,
+    pub exposure: &'a Exposure,
+    /// For a share, the view that is asked first.
+    pub dealt_to: Option<Name>,
 }
 
 impl Question for Whole<'_> {
@@ -181,7 +204,16 @@ impl Question for Whole<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        runs_whole_queries(view)
+        if self.dealt_to.is_some() { runs_shares(view) } else { runs_whole_queries(view) }
+    }
+
+    fn prefers(&self) -> Option<&Name> {
+        self.dealt_to.as_ref()
+    }
+
+    /// A view has run the beginning of the query before it has offered shares.
+    fn is_harmless(&self) -> bool {
+        self.dealt_to.is_some()
     }
 
     fn request(&self, _: Range) -> ViewEvaluate {

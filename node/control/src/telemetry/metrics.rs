@@ -132,6 +132,11 @@ pub fn of_cores(to: &mut Exposition, parallel: std::time::Duration) {
     to.add("parallel_cpu_seconds_total", help, &[], parallel.as_secs_f64());
 }
 
+/// Adds how many queries this process has finished after they were split over replicas.
+pub fn of_splits(to: &mut Exposition, finished: u64) {
+    to.add("split_queries_total", "Queries that were split over replicas, and finished by this node.", &[], finished);
+}
+
 /// Adds what a node has observed of its disks, its links and its process.
 pub fn of_vitals(to: &mut Exposition, vitals: &Vitals) {
     let Vitals { node, datacenter, counters, ailments } = vitals;

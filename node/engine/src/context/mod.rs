@@ -13,6 +13,7 @@ pub mod measure;
 pub mod release;
 pub mod slices;
 pub mod spill;
+pub mod split;
 pub mod statistics;
 pub mod streams;
 pub mod table;
@@ -42,12 +43,14 @@ use crate::schema::schemas::Schemas;
 use beam_cores::Cores;
 use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::message::query::Wanted;
+use beam_wire::message::split::Split;
 use beam_wire::{TermId, Version, codec};
 use centre::Centre;
 use kept::Kept;
 use measure::Measurements;
 use oxiri::Iri;
 use oxrdf::Variable;
+use split::Part;
 use statistics::PatternStatistics;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
@@ -79,6 +82,8 @@ pub struct Options {
     pub cores: Cores,
     /// In a view, the schemas that earlier queries have read. They count only with a version.
     pub schemas: Option<Schemas>,
+    /// In a view, its part in a query that is split over replicas.
+    pub split: Option<Split>,
 }
 
 impl Options {
@@ -96,6 +101,7 @@ impl Options {
             disabled: Vec::new(),
             cores: Cores::default(),
             schemas: None,
+            split: None,
         }
     }
 }
@@ -167,6 +173,7 @@ pub struct Setup {
     pub(crate) has_limit: bool,
     /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
     pub(crate) reads_one_graph: bool,
+    pub(crate) part: Part,
     /// The time of NOW, and the base of IRI.
     pub(crate) now: Duration,
     pub(crate) base: Option<Arc<Iri<String>>>,
@@ -202,6 +209,8 @@ pub struct State {
     pub(crate) overflows: AtomicU64,
     /// Whether it has made a morsel, which may run beside the rest of it.
     pub(crate) has_morsels: AtomicBool,
+    /// Whether it has begun to return its result.
+    pub(crate) has_result: AtomicBool,
     has_paused: AtomicBool,
     /// The work that its ended tasks have done since their last pauses.
     unpaused_work: AtomicUsize,
@@ -230,6 +239,7 @@ impl<'a> Context<'a> {
             reads_all: false,
             has_limit: false,
             reads_one_graph: false,
+            part: Part::Whole,
             now: options.env.unix_time(),
             base: None,
         };
@@ -252,6 +262,7 @@ impl<'a> Context<'a> {
             blanks: AtomicU64::new(0),
             overflows: AtomicU64::new(0),
             has_morsels: AtomicBool::new(false),
+            has_result: AtomicBool::new(false),
             has_paused: AtomicBool::new(false),
             unpaused_work: AtomicUsize::new(0),
         };

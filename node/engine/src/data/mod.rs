@@ -15,7 +15,7 @@ use crate::limits::reads::Clears;
 use crate::rows::dictionary::Dictionary;
 use crate::rows::ids::{Id, Ids, KeyTerms};
 use crate::rows::terms::EncodedTerms;
-use crate::rows::values::IdRanges;
+use crate::rows::values::{IdRange, IdRanges};
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::graphs::Graphs;
@@ -69,7 +69,14 @@ pub trait Data: Statistics + Indexes + Send + Sync {
     fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>>;
 
     /// Where the facts of a read with one key are, so that parts of them can be read apart. None if they cannot.
-    fn extents<'a>(&'a self, _ids: KeyTerms<'a>, _read: Read) -> BoxFuture<'a, Result<Option<Vec<Extent>>>> {
+    ///
+    /// `within` is a position in a triple with a range. Facts that have another term there may be left out.
+    fn extents<'a>(
+        &'a self,
+        _ids: KeyTerms<'a>,
+        _read: Read,
+        _within: Option<(usize, IdRange)>,
+    ) -> BoxFuture<'a, Result<Option<Vec<Extent>>>> {
         Box::pin(async { Ok(None) })
     }
 
@@ -123,6 +130,13 @@ pub struct Extent {
     pub table: usize,
     /// The positions of the rows.
     pub rows: std::ops::Range<u64>,
+}
+
+impl Extent {
+    /// The number of its rows.
+    pub(crate) fn len(&self) -> usize {
+        (self.rows.end - self.rows.start) as usize
+    }
 }
 
 impl Read {

@@ -11,16 +11,17 @@ use super::parallel::division::{Division, Morsel, Portion, Supply};
 use super::semi_join::semi_join;
 use super::sets::{Remedy, Seen, TESTED_FANOUT, Watched};
 use super::{EquiJoin, traversal};
-use crate::Result;
 use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::context::release::{Releaser, Stretches};
+use crate::context::split::Confinement;
 use crate::context::streams::coalesce;
 use crate::context::task::HeldBatch;
-use crate::plan::{Action, Consumer, Join, Place};
-use crate::rows::batch::{Batch, Rows};
+use crate::plan::{Action, Consumer, Join, Place, Triple};
+use crate::rows::batch::{Batch, Rows, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::UNBOUND;
+use crate::{QueryError, Result};
 use async_fn_stream::try_fn_stream;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use std::future::ready;
@@ -148,7 +149,11 @@ impl Join {
             if is_gathered(cx, len) && self.has_step_for_gathered(&steps) {
                 rows = gather(cx, rows, len);
             }
-            let mut stack = vec![Frame { is_sole, ..Frame::of(rows, steps) }];
+            let first = match cx.confinement(self.number).filter(|_| matches!(routing, Routing::Dividing { .. })) {
+                Some(confinement) => Box::pin(self.begin_share(cx, confinement, &needed)).await?,
+                None => Frame { is_sole, ..Frame::of(rows, steps) },
+            };
+            let mut stack = vec![first];
             let consumer = match routing {
                 Routing::Side => &Consumer::Any,
                 Routing::Probe => &Consumer::First,
@@ -245,6 +250,17 @@ impl Join {
             Ok(())
         });
         rows.boxed()
+    }
+
+    /// Begins with the scan of a share, whichever step would be chosen here.
+    async fn begin_share<'a>(&'a self, cx: Cx<'a>, confinement: &Confinement, needed: &Bits) -> Result<Frame<'a>> {
+        let Confinement { step, var, terms, .. } = *confinement;
+        let triple = self.steps[step].triple().expect("a plan is cut at a pattern");
+        let pending = self.unspent(&self.all().without(step), &self.steps[step].binds);
+        let vars = &(needed | &self.mentioned_by(&pending)).with(var) & &triple.vars().with(WEIGHT);
+        let extents = triple.extents_within(cx, Some((var, terms))).await?.ok_or_else(QueryError::share_declined)?;
+        let releaser = self.releases.then(|| Releaser::start(cx));
+        Ok(Frame::of_supply(Supply::of_scan(step, vars, extents, releaser), pending))
     }
 
     /// A batch in parts that bind the same variables of the pending steps. None is empty.
@@ -366,15 +382,18 @@ impl Join {
 
         let is_sole = batch.is_sole && equi_join.is_none() && step.is_expression();
         // No other row is under way then, and this one has no ids.
-        let may_release = self.releases && batch.is_sole && batch.is_unit() && !is_prefetched && watched.is_none();
+        let may_release = self.releases && batch.is_start() && !is_prefetched && watched.is_none();
         let is_plain_scan = batch.is_unit() && equi_join.is_none() && star.is_none() && watched.is_none();
+        let is_divided = |triple: &&Triple| {
+            let rows = || triple.facts(cx) as usize / SCAN_DIVISOR;
+            is_plain_scan && division.is_on(cx) && division.divides(cx, rows(), &step.binds, &pending)
+        };
         // A large first scan is not read here. Morsels take it in parts.
-        if let Some(triple) = step.triple().filter(|_| is_plain_scan && division.is_on(cx))
-            && division.divides(cx, triple.facts(cx) as usize / SCAN_DIVISOR, &step.binds, &pending)
+        if let Some(triple) = step.triple().filter(is_divided)
             && let Some((vars, extents)) = Box::pin(triple.extents(cx, &needed)).await?
         {
-            let releaser = may_release.then(|| Releaser::start(cx));
-            return Ok(Frame::of_supply(Supply::of_scan(chosen, vars, extents, releaser), pending));
+            let supply = Supply::of_scan(chosen, vars, extents, may_release.then(|| Releaser::start(cx)));
+            return Ok(Frame::of_supply(if batch.is_start() { supply.at_start() } else { supply }, pending));
         }
 
         let mut scan = None;

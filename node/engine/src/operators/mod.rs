@@ -45,12 +45,12 @@ pub use reduce::keys_repeat;
 
 use crate::context::Cx;
 use crate::plan::nearest::Nearest;
-use crate::plan::{Modifier, Node, Sort};
+use crate::plan::{Group, Modifier, Node, Sort};
 use crate::rows::batch::{Batch, Rows, WEIGHT};
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
 use by_predicate::ByPredicate;
-use futures::TryStreamExt;
+use futures::stream::{self, StreamExt, TryStreamExt};
 use parallel::{Ids, Output, Outputs, Stage, Unchanged};
 use reduce::Reduction;
 
@@ -59,6 +59,9 @@ static BY_TERMS: Sort = Sort::by_terms();
 
 impl Node {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
+        if cx.has_shared_rows(self.number(), &bindings) {
+            return stream::iter(cx.shared_rows()).map(Ok).boxed();
+        }
         match self {
             Node::Join(join) => parallel::run_join(cx, join, bindings, needed, Unchanged, |rows| rows),
             Node::Modified { number, input, modifier: Modifier::Partitioned(select) } => {
@@ -104,6 +107,7 @@ impl Node {
         consume: impl FnOnce(Rows<'a>) -> Rows<'a>,
     ) -> Rows<'a> {
         if bindings.is_unit()
+            && !cx.is_share()
             && let Some(rows) =
                 ordered::scan(cx, self, modifier, needed).or_else(|| Nearest::scan(cx, self, modifier, needed))
         {
@@ -122,10 +126,25 @@ impl Node {
         consume: impl FnOnce(Outputs<'a, S::Output>) -> Outputs<'a, U>,
     ) -> Outputs<'a, U> {
         match self {
-            Node::Join(join) => parallel::run_join(cx, join, bindings, needed, stage, consume),
-            Node::Modified { .. } => {
-                parallel::run_stage(cx, self.run(cx, bindings, needed), self.ids(), stage, consume)
+            Node::Join(join) if !cx.has_shared_rows(join.number, &bindings) => {
+                parallel::run_join(cx, join, bindings, needed, stage, consume)
             }
+            _ => parallel::run_stage(cx, self.run(cx, bindings, needed), self.ids(), stage, consume),
+        }
+    }
+
+    /// The partial rows that a group makes of all its rows. The modifier is that group.
+    pub fn run_partial_groups<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        modifier: &'a Modifier,
+        group: &'a Group,
+        needed: &Bits,
+    ) -> Rows<'a> {
+        let consume = |rows| group.run_partially(cx, rows);
+        match Reduction::of(cx, modifier) {
+            Some(stage) => self.run_into(cx, Batch::start(), needed, stage, consume),
+            None => self.run_into(cx, Batch::start(), needed, Unchanged, consume),
         }
     }
 

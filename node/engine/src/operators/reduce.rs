@@ -33,8 +33,7 @@ impl<'a> Reduction<'a> {
                 // A sum of floats depends on where batches end, and a replica must return the same one.
                 let only_counts =
                     group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
-                let is_volatile = group.arguments().any(|argument| argument.uses.volatile);
-                (!is_volatile && (only_counts || !cx.options.repeatable)).then_some(Reduction::Groups(group))
+                (!group.is_volatile() && (only_counts || !cx.options.repeatable)).then_some(Reduction::Groups(group))
             }
             Modifier::Distinct { vars, .. } => Some(Reduction::Distinct(vars)),
             Modifier::Sort(sort) => {

@@ -24,6 +24,7 @@ use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, NumberedTerms};
 use crate::rows::keys::KeySet;
 use crate::rows::slot::Slot;
+use crate::rows::values::IdRange;
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
@@ -72,8 +73,14 @@ impl Triple {
             return Ok(None);
         }
         self.record(cx, &Batch::of(1))?;
-        let extents = cx.data.extents(cx.ids.key_terms(), self.read(cx, &Batch::of(1))?).await?;
-        Ok(extents.map(|extents| (vars, extents)))
+        Ok(self.extents_within(cx, None).await?.map(|extents| (vars, extents)))
+    }
+
+    /// Where its facts are, or at least those in which a variable has a term of a range.
+    pub async fn extents_within(&self, cx: Cx<'_>, within: Option<(Var, IdRange)>) -> Result<Option<Vec<Extent>>> {
+        let position = |var| self.slots.iter().position(|slot| slot.var() == Some(var));
+        let within = within.and_then(|(var, terms)| Some((position(var)?, terms)));
+        cx.data.extents(cx.ids.key_terms(), self.read(cx, &Batch::of(1))?, within).await
     }
 
     /// The values of `vars` in the facts of a part of its [extents](Triple::extents).

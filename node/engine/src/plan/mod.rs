@@ -8,6 +8,7 @@ pub mod partitioned;
 pub mod print;
 pub mod provider;
 mod sets;
+pub mod split;
 mod walk;
 
 use crate::context::experience::JoinId;

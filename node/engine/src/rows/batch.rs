@@ -61,6 +61,11 @@ impl Batch {
         self.len == 1 && self.columns.is_empty()
     }
 
+    /// Whether it is the row with which a query begins, also if its operator is in a sub-select.
+    pub fn is_start(&self) -> bool {
+        self.is_sole && self.is_unit()
+    }
+
     #[inline]
     pub fn get(&self, var: Var) -> Option<&[Id]> {
         if self.columns.len() <= FEW_COLUMNS {

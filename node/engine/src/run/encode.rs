@@ -45,6 +45,10 @@ pub struct Chunk {
 }
 
 impl Output for Chunk {
+    fn rows(&self) -> usize {
+        self.rows
+    }
+
     fn bytes(&self) -> usize {
         self.bytes.len()
     }

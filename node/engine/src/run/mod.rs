@@ -5,4 +5,5 @@ pub mod encode;
 pub mod explain;
 pub mod fragment;
 pub mod output;
+pub mod split;
 pub mod traversal;

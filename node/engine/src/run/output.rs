@@ -2,10 +2,11 @@
 
 use super::encode::{Chunk, Encoder, Labels};
 use super::explain::explain;
-use crate::Result;
+use super::split;
 use crate::algebra::parse::Query;
 use crate::algebra::rewrite::relations::check_closures;
 use crate::compile::compile;
+use crate::context::split::Part;
 use crate::context::{Context, Options};
 use crate::data::Data;
 use crate::data::dataset::Dataset;
@@ -13,13 +14,17 @@ use crate::limits::lock;
 use crate::limits::reads::Reads;
 use crate::operators::parallel::Stage;
 use crate::rows::batch::Batch;
-use async_fn_stream::try_fn_stream;
+use crate::{QueryError, Result};
+use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_wire::codec;
 use beam_wire::env::Size;
 use beam_wire::message::api::Shape;
 use beam_wire::message::notice::UnusableGeometries;
 use beam_wire::message::query::{Operator, Wanted};
+use beam_wire::message::split::{Split, SplitReply};
 use bytes::Bytes;
 use futures::stream::{BoxStream, TryStreamExt};
+use std::ops::ControlFlow;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Ends the first line of a plan that has a relation of GeoSPARQL, but compares no geometries for it.
@@ -30,7 +35,7 @@ const RELATIONS_ARE_OFF: &str = " # spatial-relations is off, so relations match
 pub enum Event {
     /// It comes when the first rows are ready.
     Head(Shape),
-    /// An encoded `QueryReply` with rows or triples.
+    /// An encoded `QueryReply` with rows or triples. Without a head before it, it is a [`SplitReply`].
     Rows(Bytes),
     /// Nothing follows.
     End(Summary),
@@ -50,7 +55,7 @@ pub struct Summary {
 }
 
 /// Runs a query.
-pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
+pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, mut options: Options) -> BoxStream<'a, Result<Event>> {
     Box::pin(try_fn_stream(move |out| async move {
         if options.limits.settings.compares_geometries() {
             check_closures(&query.algebra.pattern)?;
@@ -58,11 +63,26 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         let dataset = Dataset::of(&query.algebra, &options.limits);
         let wanted = options.wanted;
         let began = options.env.now();
+        let split = options.split.take();
         let mut cx = Context::new(data, options, dataset);
+        split.iter().for_each(|split| split::agree_on_time(&mut cx, split));
         cx.resources.memory.include(query.footprint.bytes);
         cx.setup.query_hash = *query.hash.as_bytes();
         cx.setup.templates.clone_from(&query.templates);
         let compiled = compile(&mut cx, &query.algebra).await?;
+        match &split {
+            Some(Split::Share(share)) => {
+                let reply = Box::pin(split::run_share(&mut cx, &compiled, share)).await?;
+                return end_with(&cx, reply, &out).await;
+            }
+            Some(Split::Finish(cut, rows)) => split::prepare_finish(&mut cx, &compiled, cut, rows)?,
+            // A query that may end after its first rows is not known to be large.
+            Some(Split::Allowed) if cx.setup.reads_all || !cx.setup.has_limit => {
+                cx.setup.part = Part::OnTrial(Default::default())
+            }
+            Some(Split::Allowed) | None => {}
+        }
+
         let cx = &cx;
         // A run corrects the estimates, so the expected plan is listed before it.
         let shows_expected = wanted != Wanted::Result && !cx.measures_operators();
@@ -84,7 +104,11 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
                 true => encoder.run_here(cx, compiled.root.run(cx, Batch::start(), &vars)),
                 false => compiled.root.run_into(cx, Batch::start(), &vars, encoder, |chunks| chunks),
             };
-            while let Some(Chunk { rows, bytes }) = chunks.try_next().await? {
+            let mut next = match split::first_or_offer(cx, &compiled, &mut chunks).await? {
+                ControlFlow::Continue(first) => first,
+                ControlFlow::Break(offer) => return end_with(cx, SplitReply::Offer(offer), &out).await,
+            };
+            while let Some(Chunk { rows, bytes }) = next {
                 count += rows as u64;
                 if let Some(shape) = head.take() {
                     out.emit(Event::Head(shape)).await;
@@ -92,6 +116,7 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
                 if wanted == Wanted::Result {
                     out.emit(Event::Rows(bytes)).await;
                 }
+                next = chunks.try_next().await?;
             }
         }
         if let Some(shape) = head {
@@ -115,4 +140,11 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), plan, reads, notice: None })).await;
         Ok(())
     }))
+}
+
+/// Ends a run that returns no result, because its query is split.
+async fn end_with(cx: &Context<'_>, reply: SplitReply, out: &TryStreamEmitter<Event, QueryError>) -> Result<()> {
+    out.emit(Event::Rows(codec::encode(&reply).into())).await;
+    out.emit(Event::End(Summary { facts: cx.state.facts.load(Relaxed), ..Summary::default() })).await;
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! Answers what a client asks about its request: what became of it on other nodes, and why it has no answer yet.
 
-use super::{RETRIES_MAX, Requests, lock};
+use super::{RETRIES_MAX, Requests};
 use beam_remote::view::Views;
 use beam_wire::message::contain::{ApiRetryReply, Involvement, NODES_MAX, NodeRequest};
 use beam_wire::quic::{Lane, NodeAddress};
@@ -36,7 +36,7 @@ impl Requests {
         let all_silent = found.iter().all(|involvement| *involvement == Involvement::Silent);
         found.truncate(nodes.len());
 
-        let mut retries = lock(&self.retries);
+        let retries = &mut self.shard(trace).retries;
         if retries.len() == RETRIES_MAX {
             retries.pop_front();
         }
@@ -46,7 +46,7 @@ impl Requests {
 
     /// Whether a request is being evaluated, and the views that it needs respond.
     pub async fn is_evaluating(&self, views: &impl Views, trace: u128, deadline: Instant) -> bool {
-        let exposure = lock(&self.under_way).get(&trace).and_then(Weak::upgrade);
+        let exposure = self.shard(trace).under_way.get(&trace).and_then(Weak::upgrade);
         let Some(exposure) = exposure.filter(|exposure| exposure.is_evaluating.load(Ordering::Relaxed)) else {
             return false;
         };

@@ -11,8 +11,7 @@ mod inquire;
 mod places;
 
 use beam_quarantine::{Guard, Work};
-use beam_wire::env::Control;
-use beam_wire::env::Env;
+use beam_wire::env::{Control, Env, Sharded};
 use beam_wire::failure::Panics;
 use beam_wire::message::contain::{ClaimReply, ClientClaim, Involvement, QueryText, nodes_lost};
 use beam_wire::quic::{Directory, Incoming, PeerInfo, Peers, TraceContext};
@@ -32,8 +31,8 @@ const CLAIM_AGAIN: Duration = Duration::from_millis(250);
 /// How long a failing request waits for its client to take note of a lost view.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How many announced retries are remembered. The request follows its announcement within a round trip.
-const RETRIES_MAX: usize = 256;
+/// How many announced retries a shard remembers. The request follows its announcement within a round trip.
+const RETRIES_MAX: usize = 64;
 
 /// A faster query is hardly ever computing on two nodes at the moment when both are killed.
 const SLOW: Duration = Duration::from_millis(50);
@@ -44,10 +43,16 @@ pub struct Requests {
     peers: Peers,
     directory: Directory,
     guard: Guard,
-    /// By trace id. Of several requests with one, the last is known.
-    under_way: Mutex<foldhash::HashMap<u128, Weak<Exposure>>>,
+    /// By trace id.
+    shards: Sharded<Shard>,
+}
+
+#[derive(Default)]
+struct Shard {
+    /// Of several requests with one trace id, the last is known.
+    under_way: foldhash::HashMap<u128, Weak<Exposure>>,
     /// The trace ids of announced retries.
-    retries: Mutex<VecDeque<u128>>,
+    retries: VecDeque<u128>,
 }
 
 /// Who has sent a request, and until when it may run.
@@ -83,14 +88,11 @@ pub struct Pass<'a> {
 
 impl Requests {
     pub fn new(env: &Env, peers: Peers, directory: Directory, guard: Guard) -> Arc<Requests> {
-        Arc::new(Requests {
-            env: env.clone(),
-            peers,
-            directory,
-            guard,
-            under_way: Mutex::default(),
-            retries: Mutex::default(),
-        })
+        Arc::new(Requests { env: env.clone(), peers, directory, guard, shards: Sharded::default() })
+    }
+
+    fn shard(&self, trace: u128) -> MutexGuard<'_, Shard> {
+        self.shards.of(trace as u64)
     }
 }
 
@@ -111,7 +113,7 @@ impl Requests {
         self.guard.quarantine.check(query.fingerprint).await?;
         let (requests, trace) = (self.clone(), origin.trace.trace);
         let is_retry = {
-            let mut retries = lock(&requests.retries);
+            let retries = &mut self.shard(trace).retries;
             retries.iter().position(|retry| *retry == trace).and_then(|position| retries.remove(position)).is_some()
         };
         let exposure = Arc::new(Exposure {
@@ -125,7 +127,7 @@ impl Requests {
             places: Mutex::new(Places::new(is_retry)),
             changed: Notify::new(),
         });
-        lock(&self.under_way).insert(trace, Arc::downgrade(&exposure));
+        self.shard(trace).under_way.insert(trace, Arc::downgrade(&exposure));
         Ok(exposure)
     }
 
@@ -256,13 +258,14 @@ impl Exposure {
     }
 
     fn places(&self) -> MutexGuard<'_, Places> {
-        lock(&self.places)
+        self.places.lock().expect("no holder panics")
     }
 }
 
 impl Drop for Exposure {
     fn drop(&mut self) {
-        let (mut under_way, trace) = (lock(&self.requests.under_way), self.origin.trace.trace);
+        let trace = self.origin.trace.trace;
+        let under_way = &mut self.requests.shard(trace).under_way;
         if under_way.get(&trace).is_some_and(|known| known.strong_count() == 0) {
             under_way.remove(&trace);
         }
@@ -283,8 +286,4 @@ impl Drop for Pass<'_> {
         self.exposure.places().leave(self.place);
         self.exposure.changed.notify_waiters();
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("no holder panics")
 }

@@ -6,6 +6,7 @@ use beam_wire::env::Size;
 use beam_wire::message::log::Entry;
 
 /// The entries of a round, for each core. They should still be in the caches of the processor when they are judged.
+/// [`Size::RunBytes`] bounds their memory, as it does for the transactions that are committed.
 const ENTRIES_PER_CORE: usize = 4;
 
 /// Each entry, with its command if that was worth decoding ahead.

@@ -24,7 +24,7 @@ impl Shard {
     /// All subjects.
     pub const ALL: Shard = Shard { number: 0, count: 1 };
 
-    /// One for each core, as far as the transactions are worth that.
+    /// One for each idle core, as far as the transactions are worth that.
     pub fn all(store: &Store, transactions: &Transactions) -> impl Iterator<Item = Shard> + use<> {
         let count = tasks(store, transactions).min(SHARDS_MAX) as u32;
         (0..count).map(move |number| Shard { number, count })
@@ -45,5 +45,5 @@ pub(super) fn transactions_per_task(store: &Store, transactions: &Transactions) 
 /// At least one.
 fn tasks(store: &Store, transactions: &Transactions) -> usize {
     let facts: usize = transactions.iter().map(|(_, written)| written.deletes.len() + written.inserts.len()).sum();
-    (ROWS_PER_FACT * facts / store.sizes().get(Size::BatchRows)).clamp(1, store.cores().count())
+    (ROWS_PER_FACT * facts / store.sizes().get(Size::BatchRows)).clamp(1, store.cores().expected())
 }

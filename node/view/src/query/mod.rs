@@ -240,8 +240,13 @@ impl Data for ViewData {
         facts::read(self, ids, read)
     }
 
-    fn extents<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxFuture<'a, Result<Option<Vec<Extent>>>> {
-        extents::find(self, ids, read).boxed()
+    fn extents<'a>(
+        &'a self,
+        ids: KeyTerms<'a>,
+        read: Read,
+        within: Option<(usize, IdRange)>,
+    ) -> BoxFuture<'a, Result<Option<Vec<Extent>>>> {
+        extents::find(self, ids, read, within).boxed()
     }
 
     fn is_same_at(&self, other: LogIndex, paths: &[u64], clears: Clears) -> bool {

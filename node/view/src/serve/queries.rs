@@ -93,7 +93,7 @@ impl Cursors {
 
 impl ViewService {
     pub(super) async fn query(self, call: Handle<ViewEvaluate>, trace: u128) -> Result<(), CallError> {
-        let ViewEvaluate { body, at, wanted, repeatable, options: asked } = call.request.clone();
+        let ViewEvaluate { body, at, wanted, repeatable, options: mut asked } = call.request.clone();
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
         let text = in_database(request_text(&body, &asked), self.store.database());
         self.guard.quarantine.check(text.fingerprint).await?;
@@ -104,6 +104,8 @@ impl ViewService {
         let (rights, unusable) = (Rights::of(&asked.scope)?, asked.notices.then(UnusableValues::default));
         let resources = Resources { control, unusable: unusable.clone(), ..Resources::default() };
         let limits = Limits { memory_bytes_max, rights, resources, ..Limits::default() };
+        let split = asked.split.take();
+        let is_whole = split.is_none();
         let (service, mut options) = (
             self.detached(),
             Options {
@@ -112,6 +114,7 @@ impl ViewService {
                 schemas: Some(self.memo().schemas.clone()),
                 version: Some(at),
                 reads: asked.solves_update.then(Reads::default),
+                split,
                 ..self.options(limits, asked.tenant.as_ref())
             },
         );
@@ -120,7 +123,8 @@ impl ViewService {
         let mut parsing = Box::pin(maybe_done(async move { Task::prepare(&body, &asked, &limits, &env).await }));
         // Calls that have arrived with this one are counted only once they have begun.
         tokio::task::yield_now().await;
-        if is_small {
+        // Parsing is a stage of its own only beside other calls, because each step costs two writes to the journal.
+        if is_small && self.status.calls() > 1 {
             // If that takes more than a moment, the parser pauses, and goes on in a slice.
             running.steps().run(Thread::Network, || parsing.as_mut().now_or_never());
         }
@@ -154,7 +158,7 @@ impl ViewService {
             Ok(())
         });
         let slices = Slices::new(work.boxed(), is_small, Some(running)).of(tenant, self.env.now());
-        self.page(call, slices, true).await
+        self.page(call, Slices { is_whole, ..slices }, true).await
     }
 
     /// Replies with the next page of a result.
@@ -311,6 +315,11 @@ pub(super) trait Item: Send + 'static {
 
     fn bytes(&self) -> usize;
 
+    /// Whether it begins the result of a whole query.
+    fn is_head(&self) -> bool {
+        false
+    }
+
     /// Whether it says that the work is complete.
     fn is_last(&self) -> bool {
         false
@@ -324,6 +333,10 @@ impl Item for ResultChunk {
 
     fn bytes(&self) -> usize {
         if let ResultChunk::Rows(rows) = self { rows.len() } else { 0 }
+    }
+
+    fn is_head(&self) -> bool {
+        matches!(self, ResultChunk::Head(_))
     }
 
     fn is_last(&self) -> bool {
@@ -348,13 +361,15 @@ pub(super) struct Slices<T> {
     returned_at: Option<Instant>,
     /// The query that each slice is a step of; none for work without a text.
     running: Option<quarantine::Work>,
+    /// Whether its end shows that the text is harmless. That of an offer to split a query, or of a share, does not.
+    is_whole: bool,
     /// With the time from which its work counts as long.
     tenant: Option<(Name, Instant)>,
 }
 
 impl<T: Item> Slices<T> {
     pub(super) fn new(work: Work<T>, is_small: bool, running: Option<quarantine::Work>) -> Slices<T> {
-        Slices { is_small, work: Some(work), returned_at: None, running, tenant: None }
+        Slices { is_small, work: Some(work), returned_at: None, running, is_whole: true, tenant: None }
     }
 
     /// The same work, for a tenant from now on.
@@ -401,9 +416,9 @@ impl<T: Item> Slices<T> {
             None => service.read_slice(is_first && self.is_small, step).right_future(),
         };
         let (work, mut items) = service.with_heartbeats(call, reading).await??;
-        if let Some(running) =
-            self.running.as_ref().filter(|_| work.is_none() || items.last().is_some_and(Item::is_last))
-        {
+        self.is_whole |= items.iter().any(Item::is_head);
+        let has_ended = work.is_none() || items.last().is_some_and(Item::is_last);
+        if let Some(running) = self.running.as_ref().filter(|_| has_ended && self.is_whole) {
             running.completed();
         }
         let now = service.env.now();

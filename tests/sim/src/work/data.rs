@@ -37,6 +37,8 @@ pub enum Query {
     /// The geometries that meet a square.
     Window(Square),
     Marks,
+    /// The same count with a filter on texts, which makes the query large enough to be split over replicas.
+    FilteredMarks,
     GraphSizes,
     Everything,
 }
@@ -44,7 +46,11 @@ pub enum Query {
 impl Query {
     pub fn draw(chance: &Chance) -> Query {
         match chance.below(12) {
-            0 | 1 => Query::Register(chance.below(REGISTERS)),
+            0 => Query::Register(chance.below(REGISTERS)),
+            1 => match chance.below(REGISTERS) {
+                0 => Query::FilteredMarks,
+                number => Query::Register(number),
+            },
             2 => Query::Registers,
             3 => Query::Subject(thing(chance)),
             4 => Query::Search(chance.scaled(1..=8)),
@@ -76,6 +82,7 @@ impl Query {
             ),
             Query::Window(window) => format!("SELECT ?g ?s ?o {{ {} }}", window.pattern()),
             Query::Marks => "SELECT (COUNT(*) AS ?n) { ?s <urn:is> ?o }".into(),
+            Query::FilteredMarks => "SELECT (COUNT(*) AS ?n) { ?s <urn:is> ?o FILTER(!CONTAINS(STR(?s), ' ')) }".into(),
             Query::GraphSizes => "SELECT ?g (COUNT(*) AS ?n) { GRAPH ?g { ?s ?p ?o } } GROUP BY ?g".into(),
             Query::Everything => "SELECT ?g ?s ?p ?o { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }".into(),
         }
@@ -122,7 +129,9 @@ impl Query {
                 let hits = window.hits();
                 all().filter(|(.., o)| hits.contains(o)).filter_map(|(g, s, _, o)| Some(row(&[g?, s, o]))).collect()
             }
-            Query::Marks => vec![row(&[&integer(all().filter(|(_, _, p, _)| **p == is).count() as u64)])],
+            Query::Marks | Query::FilteredMarks => {
+                vec![row(&[&integer(all().filter(|(_, _, p, _)| **p == is).count() as u64)])]
+            }
             Query::GraphSizes => {
                 let graphs: BTreeSet<&Term> = all().filter_map(|(g, ..)| g).collect();
                 let size = |graph| integer(all().filter(|(g, ..)| *g == Some(graph)).count() as u64);

@@ -7,7 +7,7 @@ use super::{Inner, Peers};
 use crate::quic::frame::{FrameReader, FrameWriter};
 use crate::quic::peer::Peer;
 use crate::quic::serve::dispatch;
-use crate::quic::stream::{Input, Output, pipe};
+use crate::quic::stream::{Input, Output, in_memory};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 /// The node that runs in the process of a gateway. Clones share it.
@@ -55,11 +55,11 @@ impl Neighbour {
     pub fn open(&self, near: &Peer) -> Option<(Output, Input)> {
         let pool = self.pool.upgrade()?;
         let far = self.far_end(&pool, near).filter(|far| !far.is_closed() && !near.is_closed())?;
-        let (requests, served_requests) = pipe();
-        let (served_replies, replies) = pipe();
+        let (requests, served_requests) = in_memory();
+        let (served_replies, replies) = in_memory();
 
         let writer = FrameWriter::new(served_replies);
-        let reader = FrameReader::of_requests(served_requests, pool.state().budget(&far.info().identity));
+        let reader = FrameReader::of_requests(served_requests, pool.budget(&far.info().identity));
         let call = dispatch(
             pool.env.clone(),
             pool.service.clone(),
@@ -80,7 +80,7 @@ impl Neighbour {
     }
 
     fn far_end(&self, pool: &Inner, near: &Peer) -> Option<Peer> {
-        let state = pool.state();
+        let state = pool.read();
         if let Some(number) = self.number.get() {
             return state.connections.get(number).cloned();
         }

@@ -43,6 +43,22 @@ impl Group {
         Grouping { cx, group: self, keys, bindings, yields: Yields::Results }.run(parts.boxed())
     }
 
+    /// The [partial rows](partial) of all groups.
+    pub(super) fn run_partially<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>) -> Rows<'a> {
+        let (keys, bindings) = (self.keys.clone(), Batch::start());
+        Grouping { cx, group: self, keys, bindings, yields: Yields::PartialRows }.run(input)
+    }
+
+    /// Whether an aggregate has a random argument.
+    pub fn is_volatile(&self) -> bool {
+        self.arguments().any(|argument| argument.uses.volatile)
+    }
+
+    /// Whether a batch has partial rows.
+    fn is_merged(&self, batch: &Batch) -> bool {
+        self.aggregates.iter().any(|aggregation| aggregation.is_merged(batch))
+    }
+
     /// The arguments of its aggregates.
     pub fn arguments(&self) -> impl Iterator<Item = &Expression> {
         self.aggregates.iter().filter_map(|aggregation| aggregation.argument.as_ref())
@@ -50,6 +66,9 @@ impl Group {
 
     /// Rows that have the same groups as those of a batch: partial rows if these are fewer, and else the rows with their slow arguments.
     pub async fn reduce(&self, cx: Cx<'_>, mut batch: Batch) -> Result<Batch> {
+        if self.is_merged(&batch) {
+            return Ok(batch);
+        }
         let can_merge = |aggregation: &Aggregation| aggregation.distinct.is_none() && aggregation.has_partial_results();
         if self.aggregates.iter().all(can_merge) && keys_repeat(cx, &batch, &self.keys) {
             return GroupTable::reduce(cx, &self.keys, self.aggregates.iter().collect(), batch).await;
@@ -82,8 +101,7 @@ impl<'a> Grouping<'a> {
         }
         later(async move {
             let mut first = Round::read(self.cx, &mut input, partitions::rows_min(self.cx)).await?;
-            let is_partial =
-                |batch: &Batch| self.group.aggregates.iter().any(|aggregation| aggregation.is_merged(batch));
+            let is_partial = |batch: &Batch| self.group.is_merged(batch);
             let divides_values = values.is_some() && !first.batches.iter().any(is_partial) && self.has_few_keys(&first);
             let values = if divides_values { values } else { None };
             if first.is_last || self.keys.is_empty() && values.is_none() {

@@ -12,7 +12,7 @@
 //! A row with a value or a term, but without a count, is a single row whose argument is evaluated already.
 
 use crate::plan::{Aggregation, Function};
-use crate::rows::batch::{Batch, Var};
+use crate::rows::batch::{Batch, Var, WEIGHT};
 use crate::rows::ids::Id;
 use crate::rows::values::Scalar;
 use beam_functions::Aggregate;
@@ -25,6 +25,11 @@ const TERM: usize = 0;
 const COUNT: usize = 1;
 const VALUE: usize = 3;
 const COLUMNS: usize = 8;
+
+/// Whether the cells of a column are plain numbers, and not the ids of terms.
+pub fn has_numbers(var: Var) -> bool {
+    var == WEIGHT || var.checked_sub(FIRST_COLUMN).is_some_and(|column| column % COLUMNS != TERM)
+}
 
 impl Aggregation {
     /// Whether its result follows from those of any parts of its rows.

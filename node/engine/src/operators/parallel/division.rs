@@ -40,6 +40,8 @@ pub fn trial_rows(cx: Cx<'_>) -> usize {
 pub struct Morsel {
     input: Input,
     pending: Bits,
+    /// If it is the first task of the scan with which its join has begun, the rows of that scan.
+    pub first_of: Option<usize>,
 }
 
 enum Input {
@@ -57,8 +59,13 @@ impl Morsel {
     pub fn rows(&self) -> usize {
         match &self.input {
             Input::Rows(batch) => batch.len,
-            Input::Facts { extent, .. } => rows_of(extent),
+            Input::Facts { extent, .. } => extent.len(),
         }
+    }
+
+    /// The position of the step whose facts it reads.
+    pub fn step(&self) -> Option<usize> {
+        if let Input::Facts { step, .. } = self.input { Some(step) } else { None }
     }
 
     /// Reads its rows.
@@ -66,7 +73,12 @@ impl Morsel {
         match self.input {
             Input::Rows(batch) => Ok(batch),
             Input::Facts { step, vars, extent } => {
-                join.steps[step].triple().expect("only a pattern has extents").read_extent(cx, extent, vars).await
+                let triple = join.steps[step].triple().expect("only a pattern has extents");
+                let batch = triple.read_extent(cx, extent, vars).await?;
+                match cx.confinement(join.number).filter(|confinement| confinement.step == step) {
+                    Some(confinement) => confinement.filter(cx, batch),
+                    None => Ok(batch),
+                }
             }
         }
     }
@@ -78,15 +90,13 @@ impl Morsel {
     }
 }
 
-fn rows_of(extent: &Extent) -> usize {
-    (extent.rows.end - extent.rows.start) as usize
-}
-
 /// Rows that a join takes a portion at a time.
 pub struct Supply<'a> {
     rest: Rest,
     /// None unless the ids of the rows are released on the way.
     pub releaser: Option<Releaser<'a>>,
+    /// See [`Morsel::first_of`].
+    first_of: Option<usize>,
 }
 
 enum Rest {
@@ -96,18 +106,23 @@ enum Rest {
 
 impl<'a> Supply<'a> {
     pub fn of_batch(batch: Batch) -> Supply<'a> {
-        Supply { rest: Rest::Rows { batch, next: 0 }, releaser: None }
+        Supply { rest: Rest::Rows { batch, next: 0 }, releaser: None, first_of: None }
     }
 
     /// The values of `vars` in all facts of a step.
     pub fn of_scan(step: usize, vars: Bits, extents: Vec<Extent>, releaser: Option<Releaser<'a>>) -> Supply<'a> {
-        Supply { rest: Rest::Facts { step, vars, extents: extents.into() }, releaser }
+        Supply { rest: Rest::Facts { step, vars, extents: extents.into() }, releaser, first_of: None }
+    }
+
+    /// The same as the first step of its join, for the row with which a query begins.
+    pub fn at_start(self) -> Supply<'a> {
+        Supply { first_of: Some(self.rows()), ..self }
     }
 
     pub fn rows(&self) -> usize {
         match &self.rest {
             Rest::Rows { batch, next } => batch.len - next,
-            Rest::Facts { extents, .. } => extents.iter().map(rows_of).sum(),
+            Rest::Facts { extents, .. } => extents.iter().map(Extent::len).sum(),
         }
     }
 
@@ -121,7 +136,7 @@ impl<'a> Supply<'a> {
             }
             Rest::Facts { step, vars, extents } => {
                 let rest = extents.front_mut().expect("it has rows");
-                let end = rest.rows.start + share_of(rows_of(rest)) as u64;
+                let end = rest.rows.start + share_of(rest.len()) as u64;
                 let extent = Extent { table: rest.table, rows: std::mem::replace(&mut rest.rows.start, end)..end };
                 if rest.rows.is_empty() {
                     extents.pop_front();
@@ -207,7 +222,7 @@ impl<'a> Division<'a> {
     pub fn next(&mut self, cx: Cx<'_>, depth: usize, supply: &mut Supply<'_>, pending: &Bits) -> Portion {
         let trial_rows = self.rows_of_next_trial(cx, depth, pending);
         let rows = trial_rows.unwrap_or_else(|| self.morsel_rows(cx, depth, supply.rows(), pending));
-        let morsel = Morsel { input: supply.take(rows), pending: pending.clone() };
+        let morsel = Morsel { input: supply.take(rows), pending: pending.clone(), first_of: None };
         self.taken += morsel.rows();
         if trial_rows.is_some() {
             self.phase = Phase::OnTrial { depth, rows: morsel.rows(), work: cx.work_so_far() };
@@ -217,7 +232,7 @@ impl<'a> Division<'a> {
             return Portion::Own(morsel);
         }
         cx.expect_work(morsel.rows() * self.join.row_weight(pending) * pending.iter().count());
-        Portion::Task(morsel)
+        Portion::Task(Morsel { first_of: supply.first_of.take(), ..morsel })
     }
 
     /// Ends the trial that has run from a depth, if there is one. Returns the rows of a further one.

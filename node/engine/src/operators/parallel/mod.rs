@@ -24,13 +24,14 @@ mod schedule;
 pub use schedule::Output;
 
 use super::join::{Routed, Routing};
-use crate::Result;
 use crate::context::experience::Experience;
+use crate::context::split::Trial;
 use crate::context::{Context, Cx};
 use crate::limits::lock;
 use crate::plan::Join;
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::bits::Bits;
+use crate::{QueryError, Result};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use division::Morsel;
 use futures::future::BoxFuture;
@@ -106,7 +107,11 @@ pub fn run_join<'a, S: Stage + 'a, U: Output>(
 ) -> Outputs<'a, U> {
     // A join that runs again and again for a few keys learns from run to run instead.
     let runs_once = bindings.is_sole || bindings.is_unit() || bindings.len as f64 >= cx.few_rows();
-    if !runs_once || !cx.divides() || join.is_certainly_small(cx, &bindings) {
+    let is_confined = cx.confinement(join.number).is_some();
+    if is_confined && !(bindings.is_start() && cx.divides()) {
+        return stream::iter([Err(QueryError::share_declined())]).boxed();
+    }
+    if !runs_once || !cx.divides() || !is_confined && join.is_certainly_small(cx, &bindings) {
         return consume(stage.run_here(cx, join.run(cx, bindings, needed)));
     }
 
@@ -145,11 +150,20 @@ fn task_of<'a, S: Stage + 'a>(
 ) -> Task<'a, S::Output> {
     let bytes = morsel.rows() * ROW_BYTES;
     let outputs = try_fn_stream(move |out| async move {
-        let mut outputs = stage.run_here(&cx, morsel.run(&cx, join, &needed).await?);
+        let (rows, scan) = (morsel.rows(), morsel.step().zip(morsel.first_of).filter(|_| cx.is_on_trial()));
+        let (mut found_rows, mut reduced_rows) = (0, 0);
+        let found = morsel.run(&cx, join, &needed).await?.inspect_ok(|batch| found_rows += batch.len);
+        let mut outputs = stage.run_here(&cx, found.boxed());
         while let Some(output) = outputs.try_next().await? {
+            reduced_rows += output.rows();
             out.emit(output).await;
         }
         drop(outputs);
+
+        if let Some((step, all_rows)) = scan {
+            let work = cx.work_so_far();
+            cx.report_trial(Trial { join: join.number, step, all_rows, rows, work, found_rows, reduced_rows });
+        }
         *lock(&lesson) = cx.end_task();
         Ok(())
     });
@@ -237,7 +251,7 @@ async fn emit_stage<'a, S: Stage + 'a>(
     cx: Cx<'a>,
     stage: S,
     batch: Batch,
-    out: &TryStreamEmitter<Next<'a, S::Output>, crate::QueryError>,
+    out: &TryStreamEmitter<Next<'a, S::Output>, QueryError>,
 ) {
     let weight = stage.row_weight();
     if batch.len * weight < cx.full_rows() / 2 {

@@ -38,10 +38,17 @@ const ITEM_BYTES: usize = 64;
 pub trait Output: Send + 'static {
     /// The memory that it takes while it waits.
     fn bytes(&self) -> usize;
+
+    /// The number of its rows.
+    fn rows(&self) -> usize;
 }
 
 impl Output for () {
     fn bytes(&self) -> usize {
+        0
+    }
+
+    fn rows(&self) -> usize {
         0
     }
 }
@@ -49,6 +56,10 @@ impl Output for () {
 impl Output for Batch {
     fn bytes(&self) -> usize {
         Batch::bytes(self)
+    }
+
+    fn rows(&self) -> usize {
+        self.len
     }
 }
 
@@ -297,7 +308,7 @@ impl<T: Output, U: Output> Stream for Leader<'_, T, U> {
                 self.aside.is_empty() && self.consumer.is_some()
             } else {
                 ready!(self.step_alone(context));
-                self.has_large_tasks && self.aside.is_empty() && cx.take_pause()
+                self.has_large_tasks && self.aside.is_empty() && (cx.take_pause() || cx.has_trial())
             };
             if must_pause {
                 context.waker().wake_by_ref();
@@ -337,6 +348,7 @@ impl<'a, T: Output, U: Output> Leader<'a, T, U> {
                 && self.aside_bytes < bytes_max
                 && options.env.now() < end
                 && !options.limits.resources.control.is_stopped()
+                && !queue.cx.has_trial()
             {}
         });
 

@@ -26,6 +26,18 @@ impl IdRange {
         IdRange { first: id, last: id }
     }
 
+    /// The ids from one up to another, without that one. A missing bound is open. None if there are no such ids.
+    pub(crate) fn before(first: Option<TermId>, end: Option<TermId>) -> Option<IdRange> {
+        let mut last = end.unwrap_or(IdRange::ALL.last);
+        if end.is_some() {
+            let lowered = last.0.iter().rposition(|byte| *byte > 0)?;
+            last.0[lowered] -= 1;
+            last.0[lowered + 1..].fill(u8::MAX);
+        }
+        let first = first.unwrap_or(IdRange::ALL.first);
+        (first <= last).then_some(IdRange { first, last })
+    }
+
     /// All literals.
     pub fn literals() -> IdRange {
         IdRange { first: LOWEST_LITERAL, ..IdRange::ALL }
@@ -136,7 +148,8 @@ impl IdRanges {
         &self.0[self.0.partition_point(|range| range.last < *id)..]
     }
 
-    pub(crate) fn intersection(&self, other: &IdRanges) -> IdRanges {
+    /// The ids that both have.
+    pub fn intersection(&self, other: &IdRanges) -> IdRanges {
         let common = |own: IdRange| {
             other
                 .from(&own.first)

@@ -1,0 +1,124 @@
+//! The part that one run has in a query which is [split over replicas](crate::run::split).
+
+use super::Context;
+use crate::limits::lock;
+use crate::rows::batch::{Batch, Var};
+use crate::rows::values::IdRange;
+use crate::{QueryError, Result};
+use beam_wire::env::Size;
+use beam_wire::probe::{Branch, reached};
+use std::sync::Mutex;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+static FINISHED: AtomicU64 = AtomicU64::new(0);
+
+/// The number of queries that this process has finished with the rows of their shares.
+pub fn finished_splits() -> u64 {
+    FINISHED.load(Relaxed)
+}
+
+/// See the top of this file.
+pub enum Part {
+    Whole,
+    /// It runs as a whole, unless a trial shows that it is worth splitting.
+    OnTrial(Mutex<Option<Trial>>),
+    Share(Confinement),
+    /// The rows of the node with this number have come from the shares.
+    Finish(usize, Vec<Batch>),
+}
+
+/// What the first morsel of a first scan has shown.
+#[derive(Clone, Copy)]
+pub struct Trial {
+    /// The number of the join, and the position of its scan.
+    pub join: usize,
+    pub step: usize,
+    /// The rows of the whole scan, and those of the morsel.
+    pub all_rows: usize,
+    pub rows: usize,
+    pub work: usize,
+    /// The rows that the join has found, and what its stage has left of them.
+    pub found_rows: usize,
+    pub reduced_rows: usize,
+}
+
+impl Trial {
+    /// How much of something the whole scan is expected to have.
+    pub fn scaled(&self, of_morsel: usize) -> usize {
+        of_morsel.saturating_mul(self.all_rows) / self.rows.max(1)
+    }
+}
+
+/// A join begins with a step, and takes only the facts in which a variable has a term of a range.
+pub struct Confinement {
+    pub join: usize,
+    pub step: usize,
+    pub var: Var,
+    pub terms: IdRange,
+}
+
+impl QueryError {
+    /// A view cannot run a share, although it could run the whole query. No caller sees this error.
+    pub(crate) fn share_declined() -> QueryError {
+        QueryError::Evaluation("a share is declined".into())
+    }
+}
+
+impl Context<'_> {
+    /// Whether its trials are of use.
+    pub(crate) fn is_on_trial(&self) -> bool {
+        matches!(self.setup.part, Part::OnTrial(_)) && !self.state.has_result.load(Relaxed)
+    }
+
+    /// Keeps a trial that shows a large query.
+    pub(crate) fn report_trial(&self, trial: Trial) {
+        if let Part::OnTrial(reported) = &self.setup.part
+            && self.sizes().is_reached(Size::SplitWork, trial.scaled(trial.work) / self.options.cores.count())
+        {
+            *lock(reported) = Some(trial);
+        }
+    }
+
+    /// Whether a trial waits to be judged. The query pauses for that.
+    pub(crate) fn has_trial(&self) -> bool {
+        matches!(&self.setup.part, Part::OnTrial(reported) if self.is_on_trial() && lock(reported).is_some())
+    }
+
+    pub(crate) fn take_trial(&self) -> Option<Trial> {
+        if let Part::OnTrial(reported) = &self.setup.part { lock(reported).take() } else { None }
+    }
+
+    /// Whether it runs a share. All rows of its join must then come from the confined scan.
+    pub(crate) fn is_share(&self) -> bool {
+        matches!(self.setup.part, Part::Share(_))
+    }
+
+    /// What confines the join with a number.
+    pub(crate) fn confinement(&self, join: usize) -> Option<&Confinement> {
+        match &self.setup.part {
+            Part::Share(confinement) if confinement.join == join => Some(confinement),
+            _ => None,
+        }
+    }
+
+    /// Whether the shares have found the rows that the node with a number has for some bindings.
+    pub(crate) fn has_shared_rows(&self, node: usize, bindings: &Batch) -> bool {
+        matches!(self.setup.part, Part::Finish(own, _) if own == node && bindings.is_start())
+    }
+
+    /// Those rows.
+    pub(crate) fn shared_rows(&self) -> Vec<Batch> {
+        FINISHED.fetch_add(1, Relaxed);
+        reached(Branch::QuerySplit);
+        if let Part::Finish(_, rows) = &self.setup.part { rows.clone() } else { Vec::new() }
+    }
+}
+
+impl Confinement {
+    /// The rows of the share among some of its scan.
+    pub fn filter(&self, cx: &Context<'_>, batch: Batch) -> Result<Batch> {
+        let are_in = cx.ids.are_in(&batch.column(self.var), self.terms)?;
+        Ok(batch.filter(|row| are_in[row]))
+    }
+}
