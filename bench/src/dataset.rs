@@ -15,6 +15,7 @@ use tempfile::TempDir;
 /// One in this many facts is a sample.
 const SAMPLED_ONE_IN: u64 = 16;
 
+const STRING: &str = "http://www.w3.org/2001/XMLSchema#string";
 /// A text of so many facts is a part of the vocabulary, such as the name of a category.
 const VOCABULARY_FACTS_MIN: usize = 100;
 
@@ -98,7 +99,9 @@ pub fn for_copies(
             }
             match (text_of(&mut fact[2]).filter(|_| texts == Texts::Own), suffix) {
                 (Some(text), None) => *facts_of_text.entry(text.clone()).or_default() += 1,
-                (Some(text), Some(suffix)) if facts_of_text[text] < VOCABULARY_FACTS_MIN => *text = format!("{suffix} {text}"),
+                (Some(text), Some(suffix)) if facts_of_text[text] < VOCABULARY_FACTS_MIN => {
+                    *text = format!("{suffix} {text}")
+                }
                 _ => {}
             }
             match suffix {
@@ -120,7 +123,7 @@ pub fn for_copies(
 
 fn text_of(term: &mut Term) -> Option<&mut String> {
     match term {
-        Term::Literal { lexical, datatype } if datatype == oxrdf::vocab::xsd::STRING.as_str() => Some(lexical),
+        Term::Literal { lexical, datatype } if datatype == STRING => Some(lexical),
         Term::LangLiteral { lexical, .. } => Some(lexical),
         _ => None,
     }

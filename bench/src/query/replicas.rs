@@ -62,7 +62,9 @@ async fn measure(args: &Args, file: &Path, cases: &[Case]) -> Result<Figures> {
     }
     if !large.is_empty() {
         let [floor, own] = [0, 1].map(|cluster| {
-            let mean = |figure: fn(&Spent) -> f64| geometric_mean(&Vec::from_iter(large.iter().map(|pair| figure(&pair[cluster]))));
+            let mean = |figure: fn(&Spent) -> f64| {
+                geometric_mean(&Vec::from_iter(large.iter().map(|pair| figure(&pair[cluster]))))
+            };
             Spent { busiest_view: mean(|spent| spent.busiest_view), all: mean(|spent| spent.all), rows: 0 }
         });
         add_row(&mut figures, "these queries, geometric mean", own, floor);
@@ -104,7 +106,8 @@ async fn run_case(clusters: [&Beam; 2], case: &Case) -> Result<[Spent; 2]> {
         runs.push([floor, own]);
     }
     Ok([0, 1].map(|cluster| {
-        let of = |figure: fn(&Spent) -> f64| median(&mut Vec::from_iter(runs[1..].iter().map(|run| figure(&run[cluster]))));
+        let of =
+            |figure: fn(&Spent) -> f64| median(&mut Vec::from_iter(runs[1..].iter().map(|run| figure(&run[cluster]))));
         Spent { busiest_view: of(|run| run.busiest_view), all: of(|run| run.all), rows: runs[1][cluster].rows }
     }))
 }

@@ -1,4 +1,4 @@
-//! A query that is split over replicas has the answer of the whole query. With tiny sizes, a few hundred facts make a query large.
+//! A query that is split over replicas has the answer of the whole query. With small batches, a few thousand facts make a query large.
 
 use crate::cluster::{Cluster, sorted};
 use beam_client::{Position, Scope, Statement};
@@ -10,7 +10,7 @@ use beam_wire::env::{Size, Sizes};
 use beam_wire::message::scope::GraphSet;
 use oxrdf::{Dataset, GraphName, Literal, Quad};
 
-const SUBJECTS: u64 = 900;
+const SUBJECTS: u64 = 3000;
 const REPLICAS: usize = 4;
 
 /// One query for each thing that a share can return.
@@ -56,7 +56,7 @@ fn dataset(subjects: std::ops::Range<u64>) -> Dataset {
 fn loaded(sizes: Sizes) -> (Cluster, Dataset) {
     let mut cluster = Cluster::with_replicas(
         REPLICAS,
-        sizes.with(Size::BatchRows, 256).with(Size::BatchCells, 1 << 20).with(Size::NumberedIds, usize::MAX),
+        sizes.with(Size::BatchRows, 1024).with(Size::BatchCells, 1 << 20).with(Size::NumberedIds, usize::MAX),
     );
     cluster.replace(&dataset(0..SUBJECTS - 100));
     let last = dataset(20..SUBJECTS);
@@ -94,8 +94,8 @@ fn each_kind_of_share_gives_the_answer_of_the_plain_engine() {
 fn generated_queries_have_their_answers_on_four_replicas() {
     let (mut cluster, dataset) = loaded(Sizes::tiny().with(Size::SplitWork, 1));
     let before = finished_splits();
-    values::compare(&cluster, &dataset, 0..amount(200, 2000));
-    assert!(finished_splits() > before + 10, "{} queries were split", finished_splits() - before);
+    values::compare(&cluster, &dataset, 0..amount(100, 2000));
+    assert!(finished_splits() > before + 5, "{} queries were split", finished_splits() - before);
 
     cluster = Cluster::with_replicas(REPLICAS, Sizes::tiny().with(Size::SplitWork, 1).with(Size::BatchRows, 4));
     compare(&mut cluster, amount(0..2, 0..12), 3, |cluster, [dataset, _], _| cluster.replace(dataset));

@@ -29,7 +29,7 @@ pub enum Part {
 }
 
 /// What the first morsel of a first scan has shown.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Trial {
     /// The number of the join, and the position of its scan.
     pub join: usize,
@@ -73,8 +73,10 @@ impl Context<'_> {
 
     /// Keeps a trial that shows a large query.
     pub(crate) fn report_trial(&self, trial: Trial) {
+        let work_per_core = trial.scaled(trial.work) / self.options.cores.count();
+        tracing::debug!(work_per_core, ?trial, "a query may be split");
         if let Part::OnTrial(reported) = &self.setup.part
-            && self.sizes().is_reached(Size::SplitWork, trial.scaled(trial.work) / self.options.cores.count())
+            && self.sizes().is_reached(Size::SplitWork, work_per_core)
         {
             *lock(reported) = Some(trial);
         }

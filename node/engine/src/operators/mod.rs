@@ -175,7 +175,7 @@ impl Modifier {
 }
 
 /// OFFSET and LIMIT. It stops pulling its input after the last row.
-fn slice(mut input: Rows<'_>, mut skip: usize, mut take: usize) -> Rows<'_> {
+pub fn slice(mut input: Rows<'_>, mut skip: usize, mut take: usize) -> Rows<'_> {
     Box::pin(try_fn_stream(move |out| async move {
         while take > 0
             && let Some(batch) = input.try_next().await?

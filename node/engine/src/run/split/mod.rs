@@ -15,6 +15,7 @@ pub use offer::first_or_offer;
 use crate::compile::Compiled;
 use crate::context::split::{Confinement, Part};
 use crate::context::{Context, Cx};
+use crate::operators::slice;
 use crate::plan::split::{Level, Reducer, SharedPlan};
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::values::IdRange;
@@ -70,7 +71,10 @@ fn rows_of<'a>(cx: Cx<'a>, plan: &SharedPlan<'a>) -> Rows<'a> {
         Some(Reducer::Groups(modifier, group)) => {
             plan.top.node.run_partial_groups(cx, modifier, group, &plan.top.needed)
         }
-        Some(Reducer::Itself(Level { node, needed })) => node.run(cx, Batch::start(), needed),
+        // A sort that has spilled returns more rows than its limit.
+        Some(Reducer::Itself(Level { node, needed })) => {
+            slice(node.run(cx, Batch::start(), needed), 0, plan.rows_max().unwrap_or(usize::MAX))
+        }
         None => plan.top.node.run(cx, Batch::start(), &plan.top.needed),
     }
 }

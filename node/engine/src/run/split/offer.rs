@@ -27,7 +27,7 @@ const SAMPLED_FACTS: u64 = 8;
 /// No term may be the bound of more parts, because its facts would make one share much larger than the others.
 const EQUAL_BOUNDS_MAX: usize = PARTS / 6;
 /// Each replica may read the whole scan, and drop the facts of other shares, if a fact is at least so much work.
-const FILTERED_WORK_MIN: usize = 8;
+const FILTERED_WORK_MIN: usize = 4;
 /// A row of a share is taken to have so many bytes.
 const ROW_BYTES: usize = 64;
 
