@@ -191,7 +191,7 @@ listed! {
         CertificateReplaced,
         /// A leader has answered a large proposal with the copy that it had already.
         CopyReused,
-        /// A view finishes a query with the rows that replicas have found for its shares.
+        /// A view finishes a query with the rows that replicas have found for its ranges.
         QuerySplit,
         /// A leader has stepped down, because other voters had better links.
         LeaderResigned,

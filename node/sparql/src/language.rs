@@ -23,7 +23,9 @@ pub enum TagUse<'t> {
 
 /// Judges a text by its tokens.
 pub fn tag_use(text: &str) -> TagUse<'_> {
-    if !text.as_bytes().windows(4).any(|word| word.eq_ignore_ascii_case(b"lang")) {
+    let is_word_at =
+        |at: usize| text.as_bytes()[at..].first_chunk::<4>().is_some_and(|word| word.eq_ignore_ascii_case(b"lang"));
+    if !memchr::memchr2_iter(b'l', b'L', text.as_bytes()).any(is_word_at) {
         return TagUse::Indifferent;
     }
     if text.len() > SEARCHED_BYTES_MAX {

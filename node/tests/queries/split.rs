@@ -13,7 +13,7 @@ use oxrdf::{Dataset, GraphName, Literal, Quad};
 const SUBJECTS: u64 = 3000;
 const REPLICAS: usize = 4;
 
-/// One query for each thing that a share can return.
+/// One query for each thing that a range can return.
 const SPLIT: &[&str] = &[
     // Partial groups, with numbers that no id holds, computed terms, errors, and no rows at all.
     "SELECT (COUNT(*) AS ?n) (SUM(STRLEN(?t)) AS ?sum) (AVG(STRLEN(?t)) AS ?mean) { ?s :text ?t }",
@@ -23,9 +23,9 @@ const SPLIT: &[&str] = &[
     "SELECT ?z (COUNT(*) AS ?n) { ?s :text ?t } GROUP BY (CONCAT('a text that no view has: ', SUBSTR(?t, 1, 4)) AS ?z)",
     "SELECT (COUNT(DISTINCT ?t) AS ?n) { ?s :text ?t FILTER CONTAINS(?t, 'nowhere at all') }",
     // Whole groups.
-    "SELECT ?s (COUNT(*) AS ?n) { ?s :link ?o . ?o :link ?z } GROUP BY ?s ORDER BY DESC(?n) ?s LIMIT 7",
-    "SELECT ?s (COUNT(DISTINCT ?o) AS ?n) { ?s :link ?o . ?o :link ?z } GROUP BY ?s HAVING (COUNT(*) > 3)",
-    "SELECT ?s ?n ?t { { SELECT ?s (COUNT(*) AS ?n) { ?s :link ?o . ?o :link ?z } GROUP BY ?s ORDER BY DESC(?n) ?s LIMIT 3 } ?s ?p ?t }",
+    "SELECT ?s (COUNT(*) AS ?n) { ?s :link ?o ; :text ?t FILTER CONTAINS(?t, ' ') ?o :link ?z } GROUP BY ?s ORDER BY DESC(?n) ?s LIMIT 7",
+    "SELECT ?s (COUNT(DISTINCT ?o) AS ?n) { ?s :link ?o ; :text ?t FILTER CONTAINS(?t, ' ') ?o :link ?z } GROUP BY ?s HAVING (COUNT(*) > 3)",
+    "SELECT ?s ?n ?t { { SELECT ?s (COUNT(*) AS ?n) { ?s :link ?o ; :text ?t FILTER CONTAINS(?t, ' ') ?o :link ?z } GROUP BY ?s ORDER BY DESC(?n) ?s LIMIT 3 } ?s ?p ?t }",
     // Distinct, top and plain rows.
     "SELECT DISTINCT ?z { ?s :text ?t BIND(STRLEN(?t) > 0 AS ?z) } ORDER BY ?z",
     "SELECT ?s ?t { ?s :text ?t } ORDER BY DESC(UCASE(?t)) OFFSET 2 LIMIT 5",
@@ -74,7 +74,7 @@ fn rows_of(database: &dyn Database, query: &str) -> Vec<String> {
 }
 
 #[test]
-fn each_kind_of_share_gives_the_answer_of_the_plain_engine() {
+fn each_kind_of_range_gives_the_answer_of_the_plain_engine() {
     let (cluster, dataset) = loaded(Sizes::tiny().with(Size::SplitWork, 1));
     let plain = values::plain(&dataset);
     let mut unsplit = Vec::new();
@@ -113,7 +113,7 @@ fn a_query_runs_whole_if_it_depends_on_chance_or_has_too_many_rows() {
         assert!((0..5).all(|_| requests(query) <= REPLICAS), "{query}");
     }
 
-    let many = "SELECT ?s (COUNT(*) AS ?n) { ?s :link ?o . ?o :link ?z } GROUP BY ?s HAVING (COUNT(*) > 0)";
+    let many = "SELECT ?s (COUNT(*) AS ?n) { ?s :link ?o ; :text ?t FILTER CONTAINS(?t, ' ') ?o :link ?z } GROUP BY ?s HAVING (COUNT(*) > 0)";
     let expected = rows_of(&values::plain(&dataset), many);
     let is_declined = (0..50).any(|_| {
         assert_eq!(rows_of(&cluster, many), expected);
@@ -123,7 +123,7 @@ fn a_query_runs_whole_if_it_depends_on_chance_or_has_too_many_rows() {
 }
 
 #[test]
-fn all_shares_have_the_time_and_the_rights_of_their_query() {
+fn all_ranges_have_the_time_and_the_rights_of_their_query() {
     let (cluster, _) = loaded(Sizes::tiny().with(Size::SplitWork, 1));
     let hidden = String::from_iter(
         (0..200).map(|i| format!("<x:{i}> <http://example.com/text> 'a hidden text, number {i}' . ")),

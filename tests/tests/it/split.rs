@@ -40,7 +40,7 @@ async fn count(client: &Client) -> Result<Summary> {
 }
 
 #[test]
-fn idle_replicas_each_scan_a_share_and_busy_ones_get_none() {
+fn idle_replicas_each_scan_a_range_and_busy_ones_get_none() {
     with_large_stack(|| {
         SimWorld::run(1, |world| async move {
             let (_cluster, client) = loaded(world).await?;

@@ -147,9 +147,10 @@ sizes! {
     LoadLayers = 24, tiny 7;
     /// Entries of so many bytes are paced, and smaller ones pass them. One takes 13 ms on a link of 20 Mbit/s.
     BulkEntryBytes = 32 << 10, tiny 768;
-    /// A query with so much work for each core of its view is split over idle replicas. That is some 30 ms, counted in rows of ids.
-    SplitWork = 2 << 20, tiny 64;
-    /// The bytes of the rows that all shares of a query return. They travel in one request.
+    /// A query with so much work for each core of its view is split over idle replicas. It is counted in rows of ids, and takes
+    /// 15 to 40 ms.
+    SplitWork = 768 << 10, tiny 64;
+    /// The bytes of the rows that all ranges of a query return. They travel in one request.
     SplitBytes = 384 << 10, tiny 16 << 10;
 }
 

@@ -1,17 +1,18 @@
 //! Task supervision. This is the only place that spawns tasks and threads. Every task has a name and belongs to an environment.
 
-use super::{Env, Inner, Sharded};
+use super::{CURRENT, Env, Inner, Sharded};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::{Future, poll_fn};
-use std::panic::AssertUnwindSafe;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::pin;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, Weak};
+use std::task::{Context, Poll, Waker};
 use tokio::runtime::Runtime;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinHandle};
@@ -110,6 +111,25 @@ impl Tasks {
         self.serve_boxed(name, Box::pin(task))
     }
 
+    /// As [`Tasks::serve`] for a detached task, which begins on the calling thread. If it ends without waiting, nothing is spawned.
+    #[doc(hidden)]
+    pub fn serve_at_once(&self, name: &'static str, mut task: BoxFuture<'static, ()>) {
+        if self.is_killed() {
+            return;
+        }
+        // A task that is spawned is polled again, so this poll needs no waker.
+        let poll = || task.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        match CURRENT.sync_scope(self.env(), || catch_unwind(AssertUnwindSafe(poll))) {
+            Ok(Poll::Ready(())) => {}
+            Ok(Poll::Pending) => self.serve_boxed(name, task).detach(),
+            Err(panic) => self.caught(name, &*panic),
+        }
+    }
+
+    fn env(&self) -> Env {
+        Env { inner: self.env.upgrade().expect("the Env exists while its tasks are borrowed") }
+    }
+
     /// Each wrapper around a future doubles its size, and is compiled once for each type of future. So the future is boxed first.
     fn serve_boxed(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Task {
         let shared = self.shared.clone();
@@ -132,7 +152,7 @@ impl Tasks {
     }
 
     fn spawn_boxed<T: Send + 'static>(&self, task: BoxFuture<'static, T>) -> JoinHandle<T> {
-        let env = Env { inner: self.env.upgrade().expect("the Env exists while its tasks are borrowed") };
+        let env = self.env();
         let id = self.shared.enter();
         let leave = Leave { shared: self.shared.clone(), id };
         // A runtime that shuts down drops the task at once, which locks its shard. So that must not be locked here.
@@ -426,6 +446,37 @@ mod tests {
         let _entered = handle.enter();
         assert!(env.tasks().serve("late", async {}).is_finished());
         assert_eq!(env.tasks().count(), 0);
+    }
+
+    #[test]
+    fn work_that_begins_at_once_gets_a_task_only_if_it_waits() {
+        SimWorld::run(1, |world| async move {
+            let env = world.env("host");
+            let done = Arc::new(AtomicUsize::new(0));
+            let work = |pause: Option<Duration>| {
+                let done = done.clone();
+                Box::pin(async move {
+                    if let Some(pause) = pause {
+                        Env::current().sleep(pause).await;
+                    }
+                    done.fetch_add(1, SeqCst);
+                })
+            };
+            let state = || (done.load(SeqCst), env.tasks().count());
+
+            env.tasks().serve_at_once("quick", work(None));
+            env.tasks().serve_at_once("faulty", Box::pin(async { panic!("at once") }));
+            assert_eq!((state(), env.tasks().panics()), ((1, 0), 1));
+
+            env.tasks().serve_at_once("slow", work(Some(Duration::from_secs(1))));
+            assert_eq!(state(), (1, 1));
+            env.tasks().join().await;
+            assert_eq!(state(), (2, 0));
+
+            env.tasks().kill();
+            env.tasks().serve_at_once("late", work(None));
+            assert_eq!(state(), (2, 0));
+        });
     }
 
     #[test]

@@ -133,7 +133,7 @@ options! {
         11 required solves_update: bool,
         /// What will do instead of the latest version.
         12 ignorable bounded: Option<Bounded>,
-        /// For a view: its part in a query that is split over replicas. Only a view that knows this option gets a share.
+        /// For a view: its part in a query that is split over replicas. Only a view that knows this option gets a range.
         13 ignorable split: Option<Split>,
     }
 }

@@ -1,8 +1,8 @@
 //! A large query, split over replicas that hold all facts.
 //!
 //! A view that may [offer](Split::Allowed) a split begins the query as usual, and stops if its first rows show that it is large. The
-//! api node then gives each idle replica a [`Share`] of the first scan, and has one view [finish](Split::Finish) the query with
-//! their rows. An offer and the answer to a share are each a [`SplitReply`] in the place of rows, without a head before it.
+//! api node then gives each idle replica a [`ScanRange`] of the first scan, and has one view [finish](Split::Finish) the query with
+//! their rows. An offer and the answer to a range are each a [`SplitReply`] in the place of rows, without a head before it.
 
 use crate::TermId;
 use bytes::Bytes;
@@ -19,13 +19,13 @@ pub const PARTS: usize = 24;
 pub enum Split {
     /// It returns the result, or an [`Offer`].
     Allowed,
-    /// It returns the rows of one share, or declines.
-    Share(Share),
-    /// It returns the result. These are the rows of all shares, and it computes them again if its plan is another one.
+    /// It returns the rows of one range, or declines.
+    Range(ScanRange),
+    /// It returns the result. These are the rows of all ranges, and it computes them again if its plan is another one.
     Finish(Cut, Vec<Bytes>),
 }
 
-/// Where a plan is cut into shares. Only the engine reads this.
+/// Where a plan is cut into ranges. Only the engine reads this.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cut {
     /// A hash of the plan, and of the version of the program.
@@ -34,7 +34,7 @@ pub struct Cut {
     pub join: usize,
     /// The position of the pattern that the join scans first.
     pub step: usize,
-    /// The variable of that pattern whose terms decide about the share.
+    /// The variable of that pattern whose terms decide about the range.
     pub variable: usize,
     /// The time of NOW.
     pub now: Duration,
@@ -42,12 +42,12 @@ pub struct Cut {
 
 /// The facts of the first scan whose terms are in a range.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Share {
+pub struct ScanRange {
     /// Which scan and which of its terms.
     pub cut: Cut,
-    /// The lowest term; none in the first share.
+    /// The lowest term; none in the first range.
     pub from: Option<TermId>,
-    /// The lowest term of the next share; none in the last one.
+    /// The lowest term of the next range; none in the last one.
     pub before: Option<TermId>,
     /// The view declines if the rows take more bytes.
     pub bytes_max: usize,
@@ -63,12 +63,12 @@ pub struct Offer {
 }
 
 impl Offer {
-    /// So many shares, which together have each fact once, and rows of at most so many bytes.
-    pub fn shares(&self, count: usize, bytes_max: usize) -> Vec<Share> {
-        let bound = |share: usize| self.bounds.get((share * PARTS / count).checked_sub(1)?).copied();
-        let share = |i| Share { cut: self.cut, from: bound(i), before: bound(i + 1), bytes_max: bytes_max / count };
-        assert!((1..=PARTS).contains(&count), "each share has a part");
-        (0..count).map(share).collect()
+    /// So many ranges, which together have each fact once, and rows of at most so many bytes.
+    pub fn ranges(&self, count: usize, bytes_max: usize) -> Vec<ScanRange> {
+        let bound = |range: usize| self.bounds.get((range * PARTS / count).checked_sub(1)?).copied();
+        let range = |i| ScanRange { cut: self.cut, from: bound(i), before: bound(i + 1), bytes_max: bytes_max / count };
+        assert!((1..=PARTS).contains(&count), "each range has a part");
+        (0..count).map(range).collect()
     }
 }
 
@@ -77,9 +77,9 @@ impl Offer {
 pub enum SplitReply {
     /// It has stopped the query.
     Offer(Box<Offer>),
-    /// The rows of a share, which only the engine reads.
+    /// The rows of a range, which only the engine reads.
     Rows(Bytes),
-    /// The rows of the share are too many, or the view has another plan. The query must run as a whole.
+    /// The rows of the range are too many, or the view has another plan. The query must run as a whole.
     Declined,
 }
 
@@ -88,15 +88,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_share_begins_where_the_one_before_ends() {
+    fn each_range_begins_where_the_one_before_ends() {
         let cut = Cut { plan: 0, join: 0, step: 0, variable: 0, now: Duration::ZERO };
         let offer = Offer { cut, bounds: std::array::from_fn(|i| TermId([i as u8 + 1; 17])) };
         for count in 1..=PARTS {
-            let shares = offer.shares(count, 0);
-            assert_eq!((shares[0].from, shares[count - 1].before), (None, None));
-            assert!(shares.windows(2).all(|pair| pair[0].before == pair[1].from && pair[0].from < pair[1].from));
+            let ranges = offer.ranges(count, 0);
+            assert_eq!((ranges[0].from, ranges[count - 1].before), (None, None));
+            assert!(ranges.windows(2).all(|pair| pair[0].before == pair[1].from && pair[0].from < pair[1].from));
         }
-        let firsts = offer.shares(4, 0).into_iter().map(|share| share.from.map(|term| term.0[0]));
+        let firsts = offer.ranges(4, 0).into_iter().map(|range| range.from.map(|term| term.0[0]));
         assert_eq!(Vec::from_iter(firsts), [None, Some(6), Some(12), Some(18)]);
     }
 }

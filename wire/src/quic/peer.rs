@@ -135,14 +135,18 @@ impl Peer {
         options: CallOptions,
     ) -> BoxFuture<'_, Result<(Items, Replies), CallError>> {
         Box::pin(async move {
+            let request = to_supported(request, &self.support)?;
+            let (in_memory, callee) = self.neighbour.as_ref().and_then(|neighbour| neighbour.open(self)).unzip();
             let streams = async {
-                if let Some(streams) = self.neighbour.as_ref().and_then(|neighbour| neighbour.open(self)) {
+                if let Some(streams) = in_memory {
                     return Ok(streams);
                 }
                 let (send, receive) = self.connection.open_bi().await.map_err(FrameError::Lost)?;
                 Ok((send.into(), receive.into()))
             };
-            untyped::open(&self.env, streams, to_supported(request, &self.support)?, after, options).await
+            let opened = untyped::open(&self.env, streams, request, after, options).await?;
+            callee.into_iter().for_each(|callee| callee.start());
+            Ok(opened)
         })
     }
 

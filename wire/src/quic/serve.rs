@@ -176,6 +176,12 @@ impl<C: Call> Handle<C> {
         &self.grant
     }
 
+    /// See [`Incoming::is_from_this_process`].
+    #[doc(hidden)]
+    pub fn is_from_this_process(&self) -> bool {
+        self.items.reader.is_in_memory()
+    }
+
     /// The next item; none after the last one. Cancel-safe.
     pub async fn item(&mut self) -> Result<Option<C::Item>, CallError> {
         self.items.item().await

@@ -61,12 +61,12 @@ pub fn add(samples: &mut Samples) {
 
     let cut = Cut { plan: u64::MAX, join: 7, step: 1, variable: 4, now: Duration::from_millis(1500) };
     let offer = Offer { cut, bounds: std::array::from_fn(|i| TermId([i as u8; 17])) };
-    let share = offer.shares(3, 3000).remove(1);
+    let range = offer.ranges(3, 3000).remove(1);
     samples.add("one", cut);
     samples.add("one", offer.clone());
-    samples.add("one", share.clone());
+    samples.add("one", range.clone());
     samples.add("Allowed", Split::Allowed);
-    samples.add("Share", Split::Share(share));
+    samples.add("Range", Split::Range(range));
     samples.add("Finish", Split::Finish(cut, vec![b"rows"[..].into()]));
     samples.add("Offer", SplitReply::Offer(Box::new(offer)));
     samples.add("Rows", SplitReply::Rows(b"rows"[..].into()));

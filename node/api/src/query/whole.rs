@@ -5,7 +5,7 @@
 
 use super::FORWARDED_BYTES_MAX;
 use super::resume::Returned;
-use super::split::{offer_in, runs_shares};
+use super::split::{offer_in, runs_ranges};
 use crate::source::Sources;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Memory, Reads, Summary};
@@ -62,7 +62,7 @@ impl Sources {
             let memory = Memory::new(self.limits.memory_bytes_max, self.limits.resources.pool.clone());
             query.options.split = self.may_split(&query).then_some(Split::Allowed);
             let mut whole = Whole { query, exposure, dealt_to: None };
-            let (mut returned, mut has_head, mut restarts, mut shared_facts) = (Returned::new(memory), false, 0, 0);
+            let (mut returned, mut has_head, mut restarts, mut facts_of_ranges) = (Returned::new(memory), false, 0, 0);
             'runs: loop {
                 let mut chunks = self.chunks(env, &whole, deadline, tally).await?;
                 let mut notice = None;
@@ -79,10 +79,10 @@ impl Sources {
                             if !has_head && whole.query.options.split == Some(Split::Allowed) =>
                         {
                             drop(chunks);
-                            let shared =
-                                Box::pin(self.run_shares(env, &whole, &offer_in(&rows)?, deadline, tally)).await?;
-                            shared_facts = shared.as_ref().map_or(0, |shared| shared.facts);
-                            whole.query.options.split = shared.map(|shared| shared.finish);
+                            let collected =
+                                Box::pin(self.run_ranges(env, &whole, &offer_in(&rows)?, deadline, tally)).await?;
+                            facts_of_ranges = collected.as_ref().map_or(0, |collected| collected.facts);
+                            whole.query.options.split = collected.map(|collected| collected.finish);
                             continue 'runs;
                         }
                         Ok(ResultChunk::Rows(rows)) => {
@@ -102,7 +102,7 @@ impl Sources {
                         Ok(ResultChunk::End { facts, mut plan }) => {
                             returned.end()?;
                             plan.iter_mut().take(1).for_each(|root| root.traffic = tally.take_traffic());
-                            out.emit(Event::End(Summary { facts: facts + shared_facts, plan, reads, notice })).await;
+                            out.emit(Event::End(Summary { facts: facts + facts_of_ranges, plan, reads, notice })).await;
                             return Ok(());
                         }
                         Ok(ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. }) => {}
@@ -187,7 +187,7 @@ impl Drop for Chunks<'_> {
 pub(super) struct Whole<'a> {
     pub query: ViewEvaluate,
     pub exposure: &'a Exposure,
-    /// For a share, the view that is asked first.
+    /// For a range, the view that is asked first.
     pub dealt_to: Option<Name>,
 }
 
@@ -204,14 +204,14 @@ impl Question for Whole<'_> {
     }
 
     fn accepts(&self, view: &View) -> bool {
-        if self.dealt_to.is_some() { runs_shares(view) } else { runs_whole_queries(view) }
+        if self.dealt_to.is_some() { runs_ranges(view) } else { runs_whole_queries(view) }
     }
 
     fn prefers(&self) -> Option<&Name> {
         self.dealt_to.as_ref()
     }
 
-    /// A view has run the beginning of the query before it has offered shares.
+    /// A view has run the beginning of the query before it has offered ranges.
     fn is_harmless(&self) -> bool {
         self.dealt_to.is_some()
     }

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 static FINISHED: AtomicU64 = AtomicU64::new(0);
 
-/// The number of queries that this process has finished with the rows of their shares.
+/// The number of queries that this process has finished with the rows of their ranges.
 pub fn finished_splits() -> u64 {
     FINISHED.load(Relaxed)
 }
@@ -23,8 +23,8 @@ pub enum Part {
     Whole,
     /// It runs as a whole, unless a trial shows that it is worth splitting.
     OnTrial(Mutex<Option<Trial>>),
-    Share(Confinement),
-    /// The rows of the node with this number have come from the shares.
+    Range(Confinement),
+    /// The rows of the node with this number have come from the ranges.
     Finish(usize, Vec<Batch>),
 }
 
@@ -59,9 +59,9 @@ pub struct Confinement {
 }
 
 impl QueryError {
-    /// A view cannot run a share, although it could run the whole query. No caller sees this error.
-    pub(crate) fn share_declined() -> QueryError {
-        QueryError::Evaluation("a share is declined".into())
+    /// A view cannot run a range, although it could run the whole query. No caller sees this error.
+    pub(crate) fn range_declined() -> QueryError {
+        QueryError::Evaluation("a range is declined".into())
     }
 }
 
@@ -91,26 +91,26 @@ impl Context<'_> {
         if let Part::OnTrial(reported) = &self.setup.part { lock(reported).take() } else { None }
     }
 
-    /// Whether it runs a share. All rows of its join must then come from the confined scan.
-    pub(crate) fn is_share(&self) -> bool {
-        matches!(self.setup.part, Part::Share(_))
+    /// Whether it runs a range. All rows of its join must then come from the confined scan.
+    pub(crate) fn runs_range(&self) -> bool {
+        matches!(self.setup.part, Part::Range(_))
     }
 
     /// What confines the join with a number.
     pub(crate) fn confinement(&self, join: usize) -> Option<&Confinement> {
         match &self.setup.part {
-            Part::Share(confinement) if confinement.join == join => Some(confinement),
+            Part::Range(confinement) if confinement.join == join => Some(confinement),
             _ => None,
         }
     }
 
-    /// Whether the shares have found the rows that the node with a number has for some bindings.
-    pub(crate) fn has_shared_rows(&self, node: usize, bindings: &Batch) -> bool {
+    /// Whether the ranges have found the rows that the node with a number has for some bindings.
+    pub(crate) fn has_rows_of_ranges(&self, node: usize, bindings: &Batch) -> bool {
         matches!(self.setup.part, Part::Finish(own, _) if own == node && bindings.is_start())
     }
 
     /// Those rows.
-    pub(crate) fn shared_rows(&self) -> Vec<Batch> {
+    pub(crate) fn rows_of_ranges(&self) -> Vec<Batch> {
         FINISHED.fetch_add(1, Relaxed);
         reached(Branch::QuerySplit);
         if let Part::Finish(_, rows) = &self.setup.part { rows.clone() } else { Vec::new() }
@@ -118,7 +118,7 @@ impl Context<'_> {
 }
 
 impl Confinement {
-    /// The rows of the share among some of its scan.
+    /// Keeps those rows of the scan that are in the range.
     pub fn filter(&self, cx: &Context<'_>, batch: Batch) -> Result<Batch> {
         let are_in = cx.ids.are_in(&batch.column(self.var), self.terms)?;
         Ok(batch.filter(|row| are_in[row]))

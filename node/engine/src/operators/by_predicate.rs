@@ -31,7 +31,7 @@ impl<'a> ByPredicate<'a> {
     pub fn of(cx: Cx<'_>, group: &'a Group, input: &'a Node) -> Option<ByPredicate<'a>> {
         let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
         let has_distinct = group.aggregates.iter().any(|aggregate| aggregate.distinct.is_some());
-        let has_all_facts = cx.setup.site == Site::View && cx.setup.centre.is_none() && !cx.is_share();
+        let has_all_facts = cx.setup.site == Site::View && cx.setup.centre.is_none() && !cx.runs_range();
         if !(only_counts && has_distinct && has_all_facts && cx.optimizes(Optimization::ByPredicate)) {
             return None;
         }

@@ -4,6 +4,7 @@
 //! above it drops repeated triples. DESCRIBE returns concise bounded descriptions: the facts of a resource, and then, breadth first, those
 //! of the blank nodes among their objects. For RDF4J, it also goes the other way. It holds all resources that it has described.
 
+use super::parallel::Stage;
 use crate::Result;
 use crate::context::Cx;
 use crate::context::streams::{coalesce, rows_for};
@@ -15,17 +16,35 @@ use crate::rows::keys::KeySet;
 use crate::rows::slot::Slot;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
-use futures::stream::{StreamExt, TryStreamExt};
+use futures::stream::TryStreamExt;
 
 /// A long template is filled for at least so many rows at a time, because each of its slots makes a column.
 const ROWS_TOGETHER_MIN: usize = 64;
 /// The triples of the first batch. Later batches grow.
 const FIRST_TRIPLES: usize = 256;
+/// A triple takes as long as so many rows of ids, because the kinds of its terms are looked up.
+const TRIPLE_WEIGHT: usize = 4;
 
-/// Fills templates, row by row. What RDF does not allow is left out.
-pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [Vec<Slot>], fact: &'a [Var]) -> Rows<'a> {
-    let filled = try_fn_stream(move |out| async move {
-        while let Some(batch) = input.try_next().await? {
+/// Fills templates, row by row, on the thread that has found the rows. What RDF does not allow is left out.
+#[derive(Clone, Copy)]
+pub struct Filling<'a> {
+    pub templates: &'a [Vec<Slot>],
+    pub fact: &'a [Var],
+}
+
+impl Stage for Filling<'_> {
+    type Output = Batch;
+
+    fn row_weight(self) -> usize {
+        TRIPLE_WEIGHT * self.templates.len()
+    }
+
+    fn run<'m>(self, cx: Cx<'m>, batch: Batch) -> Rows<'m>
+    where
+        Self: 'm,
+    {
+        let Filling { templates, fact } = self;
+        Box::pin(try_fn_stream(move |out| async move {
             let together = (batch.len / templates.len().max(1))
                 .max(rows_for(cx, fact.len() * templates.len()).min(ROWS_TOGETHER_MIN));
             for rows in batch.chunks(together) {
@@ -36,10 +55,14 @@ pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [Vec<Slot>]
                 cx.work(together.min(batch.len) * templates.len()).await;
                 out.emit(triples).await;
             }
-        }
-        Ok(())
-    });
-    coalesce(cx, filled.boxed(), FIRST_TRIPLES)
+            Ok(())
+        }))
+    }
+}
+
+/// Gives the triples of a [`Filling`] batches that grow.
+pub fn in_batches<'a>(cx: Cx<'a>, triples: Rows<'a>) -> Rows<'a> {
+    coalesce(cx, triples, FIRST_TRIPLES)
 }
 
 fn fill(rows: &Batch, templates: &[Vec<Slot>], fact: &[Var]) -> Batch {

@@ -150,7 +150,7 @@ impl Join {
                 rows = gather(cx, rows, len);
             }
             let first = match cx.confinement(self.number).filter(|_| matches!(routing, Routing::Dividing { .. })) {
-                Some(confinement) => Box::pin(self.begin_share(cx, confinement, &needed)).await?,
+                Some(confinement) => Box::pin(self.begin_range(cx, confinement, &needed)).await?,
                 None => Frame { is_sole, ..Frame::of(rows, steps) },
             };
             let mut stack = vec![first];
@@ -252,13 +252,13 @@ impl Join {
         rows.boxed()
     }
 
-    /// Begins with the scan of a share, whichever step would be chosen here.
-    async fn begin_share<'a>(&'a self, cx: Cx<'a>, confinement: &Confinement, needed: &Bits) -> Result<Frame<'a>> {
+    /// Begins with the scan of a range, whichever step would be chosen here.
+    async fn begin_range<'a>(&'a self, cx: Cx<'a>, confinement: &Confinement, needed: &Bits) -> Result<Frame<'a>> {
         let Confinement { step, var, terms, .. } = *confinement;
         let triple = self.steps[step].triple().expect("a plan is cut at a pattern");
         let pending = self.unspent(&self.all().without(step), &self.steps[step].binds);
         let vars = &(needed | &self.mentioned_by(&pending)).with(var) & &triple.vars().with(WEIGHT);
-        let extents = triple.extents_within(cx, Some((var, terms))).await?.ok_or_else(QueryError::share_declined)?;
+        let extents = triple.extents_within(cx, Some((var, terms))).await?.ok_or_else(QueryError::range_declined)?;
         let releaser = self.releases.then(|| Releaser::start(cx));
         Ok(Frame::of_supply(Supply::of_scan(step, vars, extents, releaser), pending))
     }

@@ -50,6 +50,7 @@ use crate::rows::batch::{Batch, Rows, WEIGHT};
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
 use by_predicate::ByPredicate;
+use construct::Filling;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use parallel::{Ids, Output, Outputs, Stage, Unchanged};
 use reduce::Reduction;
@@ -59,8 +60,8 @@ static BY_TERMS: Sort = Sort::by_terms();
 
 impl Node {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
-        if cx.has_shared_rows(self.number(), &bindings) {
-            return stream::iter(cx.shared_rows()).map(Ok).boxed();
+        if cx.has_rows_of_ranges(self.number(), &bindings) {
+            return stream::iter(cx.rows_of_ranges()).map(Ok).boxed();
         }
         match self {
             Node::Join(join) => parallel::run_join(cx, join, bindings, needed, Unchanged, |rows| rows),
@@ -87,9 +88,12 @@ impl Node {
                     return cx.measure(*number, by_predicate.run(cx, below));
                 }
                 let consume = |rows| modifier.run(cx, rows, &bindings, below.clone());
-                let rows = match Reduction::of(cx, modifier) {
-                    Some(stage) => input.run_for(cx, modifier, bindings.clone(), &below, stage, consume),
-                    None => input.run_for(cx, modifier, bindings.clone(), &below, Unchanged, consume),
+                let rows = match (modifier, Reduction::of(cx, modifier)) {
+                    (Modifier::Construct { templates, fact }, _) => {
+                        input.run_into(cx, bindings.clone(), &below, Filling { templates, fact }, consume)
+                    }
+                    (_, Some(stage)) => input.run_for(cx, modifier, bindings.clone(), &below, stage, consume),
+                    (_, None) => input.run_for(cx, modifier, bindings.clone(), &below, Unchanged, consume),
                 };
                 cx.measure(*number, rows)
             }
@@ -107,7 +111,7 @@ impl Node {
         consume: impl FnOnce(Rows<'a>) -> Rows<'a>,
     ) -> Rows<'a> {
         if bindings.is_unit()
-            && !cx.is_share()
+            && !cx.runs_range()
             && let Some(rows) =
                 ordered::scan(cx, self, modifier, needed).or_else(|| Nearest::scan(cx, self, modifier, needed))
         {
@@ -126,7 +130,7 @@ impl Node {
         consume: impl FnOnce(Outputs<'a, S::Output>) -> Outputs<'a, U>,
     ) -> Outputs<'a, U> {
         match self {
-            Node::Join(join) if !cx.has_shared_rows(join.number, &bindings) => {
+            Node::Join(join) if !cx.has_rows_of_ranges(join.number, &bindings) => {
                 parallel::run_join(cx, join, bindings, needed, stage, consume)
             }
             _ => parallel::run_stage(cx, self.run(cx, bindings, needed), self.ids(), stage, consume),
@@ -166,7 +170,7 @@ impl Modifier {
             Modifier::Sort(sort) => sort.run(cx, input, vars),
             Modifier::Slice { skip, take } => slice(input, *skip, *take),
             Modifier::Partitioned(_) | Modifier::Templates(_) => unreachable!("it runs its input by itself"),
-            Modifier::Construct { templates, fact } => construct::construct(cx, input, templates, fact),
+            Modifier::Construct { .. } => construct::in_batches(cx, input),
             Modifier::Describe { vars, facts, adds_incoming } => {
                 construct::describe(cx, input, vars, facts, *adds_incoming)
             }

@@ -61,7 +61,9 @@ impl Stage for Reduction<'_> {
     where
         Self: 'm,
     {
-        if batch.len * self.row_weight() < trial_rows(cx) {
+        // A morsel of costly rows is small, and must still show whether its query has few groups.
+        let is_sample = cx.is_on_trial() && batch.len as f64 >= cx.few_rows();
+        if batch.len * self.row_weight() < trial_rows(cx) && !is_sample {
             return stream::iter([Ok(batch)]).boxed();
         }
         let reducing = async move {

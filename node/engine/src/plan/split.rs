@@ -1,7 +1,7 @@
-//! Where a plan can be cut into shares, and how much of it each share can run by itself.
+//! Where a plan can be cut into ranges, and how much of it a replica can run for one range.
 //!
-//! A share has the facts of a first scan in which one variable has a term of a range. So the rows of that join are those of all
-//! shares together. The same holds for the nodes above it, as long as these never combine rows that differ in the variable: groups
+//! A range has the facts of a first scan in which one variable has a term between two bounds. So the rows of that join are those of all
+//! ranges together. The same holds for the nodes above it, as long as these never combine rows that differ in the variable: groups
 //! that have it as a key, for example.
 
 use super::{Action, Aggregation, Consumer, Group, Join, Modifier, Node, Role, Step, Triple};
@@ -16,19 +16,19 @@ pub struct Level<'a> {
     pub needed: Bits,
 }
 
-/// What each share runs.
-pub struct SharedPlan<'a> {
+/// What each range runs.
+pub struct RangePlan<'a> {
     pub triple: &'a Triple,
-    /// The highest node whose rows are those of all shares together.
+    /// The highest node whose rows are those of all ranges together.
     pub top: Level<'a>,
-    /// The modifier above that node, if a share can do a part of its work.
+    /// The modifier above that node, if a range can do a part of its work.
     pub reducer: Option<Reducer<'a>>,
-    /// Whether each share has whole groups or distinct rows, and whether a FILTER drops some of those.
+    /// Whether each range has whole groups or distinct rows, and whether a FILTER drops some of those.
     pub has_groups: bool,
     pub has_having: bool,
 }
 
-/// What makes fewer rows of those of a share, from which the same modifier later gets the same result.
+/// What makes fewer rows of those of a range, from which the same modifier later gets the same result.
 #[derive(Clone)]
 pub enum Reducer<'a> {
     /// Partial rows.
@@ -37,9 +37,9 @@ pub enum Reducer<'a> {
     Itself(Level<'a>),
 }
 
-impl<'a> SharedPlan<'a> {
-    /// The plan for shares by a variable of a step. `path` leads from the root to its join. None if that cannot be cut.
-    pub fn of(path: &[Level<'a>], step: usize, var: Var) -> Option<SharedPlan<'a>> {
+impl<'a> RangePlan<'a> {
+    /// The plan for ranges by a variable of a step. `path` leads from the root to its join. None if that cannot be cut.
+    pub fn of(path: &[Level<'a>], step: usize, var: Var) -> Option<RangePlan<'a>> {
         let (mut top, mut above) = path.split_last()?;
         let Node::Join(join) = top.node else { return None };
         let first =
@@ -56,15 +56,16 @@ impl<'a> SharedPlan<'a> {
             (top, above) = (parent, higher);
         }
         let reducer = above.last().and_then(|parent| Reducer::of(parent, var));
-        Some(SharedPlan { triple, top: top.clone(), reducer, has_groups, has_having })
+        Some(RangePlan { triple, top: top.clone(), reducer, has_groups, has_having })
     }
 
-    /// The most rows that a share returns, if that is known.
+    /// The most rows that a range returns, if that is known.
     pub fn rows_max(&self) -> Option<usize> {
         match &self.reducer {
             Some(Reducer::Itself(Level { node: Node::Modified { modifier: Modifier::Sort(sort), .. }, .. })) => {
                 Some(sort.limit)
             }
+            Some(Reducer::Groups(_, group)) if group.keys.is_empty() => Some(1),
             _ => None,
         }
     }
@@ -73,7 +74,7 @@ impl<'a> SharedPlan<'a> {
 impl<'a> Reducer<'a> {
     fn of(level: &Level<'a>, var: Var) -> Option<Reducer<'a>> {
         let Node::Modified { modifier, .. } = level.node else { return None };
-        // No two shares have the same distinct value if the variable is a part of it.
+        // No two ranges have the same distinct value if the variable is a part of it.
         let can_merge = |aggregation: &Aggregation| {
             aggregation.has_partial_results() && aggregation.distinct.as_ref().is_none_or(|vars| vars.contains(var))
         };

@@ -71,8 +71,8 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, mut options: Options) -
         cx.setup.templates.clone_from(&query.templates);
         let compiled = compile(&mut cx, &query.algebra).await?;
         match &split {
-            Some(Split::Share(share)) => {
-                let reply = Box::pin(split::run_share(&mut cx, &compiled, share)).await?;
+            Some(Split::Range(range)) => {
+                let reply = Box::pin(split::run_range(&mut cx, &compiled, range)).await?;
                 return end_with(&cx, reply, &out).await;
             }
             Some(Split::Finish(cut, rows)) => split::prepare_finish(&mut cx, &compiled, cut, rows)?,

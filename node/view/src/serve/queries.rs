@@ -121,8 +121,10 @@ impl ViewService {
         let (is_small, tenant) = (body.content().len() <= inline::TEXT_BYTES_MAX, asked.tenant.clone());
         let (limits, env) = (options.limits.clone(), self.env.clone());
         let mut parsing = Box::pin(maybe_done(async move { Task::prepare(&body, &asked, &limits, &env).await }));
-        // Calls that have arrived with this one are counted only once they have begun.
-        tokio::task::yield_now().await;
+        // Calls that have arrived in one packet with this one are counted only once they have begun.
+        if !call.is_from_this_process() {
+            tokio::task::yield_now().await;
+        }
         // Parsing is a stage of its own only beside other calls, because each step costs two writes to the journal.
         if is_small && self.status.calls() > 1 {
             // If that takes more than a moment, the parser pauses, and goes on in a slice.
@@ -361,7 +363,7 @@ pub(super) struct Slices<T> {
     returned_at: Option<Instant>,
     /// The query that each slice is a step of; none for work without a text.
     running: Option<quarantine::Work>,
-    /// Whether its end shows that the text is harmless. That of an offer to split a query, or of a share, does not.
+    /// Whether its end shows that the text is harmless. That of an offer to split a query, or of a range, does not.
     is_whole: bool,
     /// With the time from which its work counts as long.
     tenant: Option<(Name, Instant)>,

@@ -2,12 +2,16 @@
 //!
 //! Both sides make a QUIC connection as any others do, so their certificates are checked, expire and can be revoked. Only
 //! the frames of the calls then go through memory, to the same dispatcher. They end when that connection does.
+//!
+//! A call begins on the thread of its caller, and gets a task only if it has to wait. So a small query passes all roles in one go.
 
 use super::{Inner, Peers};
+use crate::env::Env;
 use crate::quic::frame::{FrameReader, FrameWriter};
 use crate::quic::peer::Peer;
 use crate::quic::serve::dispatch;
 use crate::quic::stream::{Input, Output, in_memory};
+use futures::future::BoxFuture;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 /// The node that runs in the process of a gateway. Clones share it.
@@ -33,6 +37,19 @@ pub(in crate::quic) struct Neighbour {
     number: OnceLock<u64>,
 }
 
+/// The side of a call that serves it.
+pub(in crate::quic) struct Callee {
+    env: Env,
+    serving: BoxFuture<'static, ()>,
+}
+
+impl Callee {
+    /// Begins to serve the call, whose request has been written.
+    pub fn start(self) {
+        self.env.tasks().serve_at_once("quic.call", self.serving);
+    }
+}
+
 impl Peers {
     /// From now on, the calls to a node stay in memory.
     #[doc(hidden)]
@@ -51,8 +68,8 @@ impl Peers {
 }
 
 impl Neighbour {
-    /// Starts to serve a call, and returns the caller's streams. None unless both ends have the connection open.
-    pub fn open(&self, near: &Peer) -> Option<(Output, Input)> {
+    /// The caller's streams of a new call, and its other side. None unless both ends have the connection open.
+    pub fn open(&self, near: &Peer) -> Option<((Output, Input), Callee)> {
         let pool = self.pool.upgrade()?;
         let far = self.far_end(&pool, near).filter(|far| !far.is_closed() && !near.is_closed())?;
         let (requests, served_requests) = in_memory();
@@ -75,8 +92,7 @@ impl Neighbour {
                 () = far.closed() => {}
             }
         };
-        pool.env.tasks().serve("quic.call", serving).detach();
-        Some((requests, replies))
+        Some(((requests, replies), Callee { env: pool.env.clone(), serving: Box::pin(serving) }))
     }
 
     fn far_end(&self, pool: &Inner, near: &Peer) -> Option<Peer> {

@@ -109,7 +109,7 @@ pub fn run_join<'a, S: Stage + 'a, U: Output>(
     let runs_once = bindings.is_sole || bindings.is_unit() || bindings.len as f64 >= cx.few_rows();
     let is_confined = cx.confinement(join.number).is_some();
     if is_confined && !(bindings.is_start() && cx.divides()) {
-        return stream::iter([Err(QueryError::share_declined())]).boxed();
+        return stream::iter([Err(QueryError::range_declined())]).boxed();
     }
     if !runs_once || !cx.divides() || !is_confined && join.is_certainly_small(cx, &bindings) {
         return consume(stage.run_here(cx, join.run(cx, bindings, needed)));

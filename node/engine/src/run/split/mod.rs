@@ -16,40 +16,40 @@ use crate::compile::Compiled;
 use crate::context::split::{Confinement, Part};
 use crate::context::{Context, Cx};
 use crate::operators::slice;
-use crate::plan::split::{Level, Reducer, SharedPlan};
+use crate::plan::split::{Level, RangePlan, Reducer};
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::values::IdRange;
 use crate::{QueryError, Result};
 use beam_wire::codec;
-use beam_wire::message::split::{Cut, Share, Split, SplitReply};
+use beam_wire::message::split::{Cut, ScanRange, Split, SplitReply};
 use bytes::Bytes;
 use futures::TryStreamExt;
 
 /// Gives all views of a query the same time. This comes before the compiler.
 pub fn agree_on_time(cx: &mut Context<'_>, split: &Split) {
-    if let Split::Share(Share { cut, .. }) | Split::Finish(cut, _) = split {
+    if let Split::Range(ScanRange { cut, .. }) | Split::Finish(cut, _) = split {
         cx.setup.now = cut.now;
     }
 }
 
-/// Lets a query use the rows of its shares, if these were computed by its plan.
-pub fn prepare_finish(cx: &mut Context<'_>, compiled: &Compiled, cut: &Cut, shares: &[Bytes]) -> Result<()> {
+/// Lets a query use the rows of its ranges, if these were computed by its plan.
+pub fn prepare_finish(cx: &mut Context<'_>, compiled: &Compiled, cut: &Cut, ranges: &[Bytes]) -> Result<()> {
     if let Some(plan) = plan_of(compiled, cut) {
         let mut batches = Vec::new();
-        for share in shares {
-            batches.extend(rows::decode(cx, share)?);
+        for range in ranges {
+            batches.extend(rows::decode(cx, range)?);
         }
         cx.setup.part = Part::Finish(plan.top.node.number(), batches);
     }
     Ok(())
 }
 
-/// Runs a share.
-pub async fn run_share(cx: &mut Context<'_>, compiled: &Compiled, share: &Share) -> Result<SplitReply> {
-    let Share { cut, from, before, bytes_max } = share;
+/// Runs a range.
+pub async fn run_range(cx: &mut Context<'_>, compiled: &Compiled, range: &ScanRange) -> Result<SplitReply> {
+    let ScanRange { cut, from, before, bytes_max } = range;
     let Some(plan) = plan_of(compiled, cut) else { return Ok(SplitReply::Declined) };
     let Some(terms) = IdRange::before(*from, *before) else { return Ok(SplitReply::Rows(Bytes::new())) };
-    cx.setup.part = Part::Share(Confinement { join: cut.join, step: cut.step, var: cut.variable, terms });
+    cx.setup.part = Part::Range(Confinement { join: cut.join, step: cut.step, var: cut.variable, terms });
     cx.setup.reads_all = true;
 
     let cx = &*cx;
@@ -61,12 +61,12 @@ pub async fn run_share(cx: &mut Context<'_>, compiled: &Compiled, share: &Share)
         Ok(())
     };
     match encoding.await {
-        Err(error) if error == QueryError::share_declined() => Ok(SplitReply::Declined),
+        Err(error) if error == QueryError::range_declined() => Ok(SplitReply::Declined),
         outcome => outcome.map(|()| SplitReply::Rows(encoded.into_bytes())),
     }
 }
 
-fn rows_of<'a>(cx: Cx<'a>, plan: &SharedPlan<'a>) -> Rows<'a> {
+fn rows_of<'a>(cx: Cx<'a>, plan: &RangePlan<'a>) -> Rows<'a> {
     match &plan.reducer {
         Some(Reducer::Groups(modifier, group)) => {
             plan.top.node.run_partial_groups(cx, modifier, group, &plan.top.needed)
@@ -80,9 +80,9 @@ fn rows_of<'a>(cx: Cx<'a>, plan: &SharedPlan<'a>) -> Rows<'a> {
 }
 
 /// None if the cut is of another plan.
-fn plan_of<'a>(compiled: &'a Compiled, cut: &Cut) -> Option<SharedPlan<'a>> {
+fn plan_of<'a>(compiled: &'a Compiled, cut: &Cut) -> Option<RangePlan<'a>> {
     let path = path_to(compiled, cut.join);
-    SharedPlan::of(&path, cut.step, cut.variable).filter(|_| hash(compiled, &path) == cut.plan)
+    RangePlan::of(&path, cut.step, cut.variable).filter(|_| hash(compiled, &path) == cut.plan)
 }
 
 fn path_to(compiled: &Compiled, join: usize) -> Vec<Level<'_>> {

@@ -8,7 +8,7 @@ use crate::context::split::Trial;
 use crate::data::Extent;
 use crate::operators::parallel::Outputs;
 use crate::plan::Node;
-use crate::plan::split::SharedPlan;
+use crate::plan::split::RangePlan;
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;
@@ -24,11 +24,11 @@ use std::task::Poll;
 
 /// The facts that are sampled in each part of a scan.
 const SAMPLED_FACTS: u64 = 8;
-/// No term may be the bound of more parts, because its facts would make one share much larger than the others.
+/// No term may be the bound of more parts, because its facts would make one range much larger than the others.
 const EQUAL_BOUNDS_MAX: usize = PARTS / 6;
-/// Each replica may read the whole scan, and drop the facts of other shares, if a fact is at least so much work.
+/// Each replica may read the whole scan, and drop the facts of other ranges, if a fact is at least so much work.
 const FILTERED_WORK_MIN: usize = 4;
-/// A row of a share is taken to have so many bytes.
+/// A row of a range is taken to have so many bytes.
 const ROW_BYTES: usize = 64;
 
 /// Runs a query up to its first output, unless it is better split.
@@ -65,7 +65,7 @@ async fn offer(cx: Cx<'_>, compiled: &Compiled, trial: Trial) -> Result<Option<O
 
     let mut filtered = None;
     for var in [triple.slots[2], triple.slots[0]].into_iter().filter_map(|slot| slot.var()) {
-        let Some(plan) = SharedPlan::of(&path, trial.step, var).filter(|plan| has_few_rows(cx, plan, trial)) else {
+        let Some(plan) = RangePlan::of(&path, trial.step, var).filter(|plan| has_few_rows(cx, plan, trial)) else {
             continue;
         };
         let Some(bounds) = bounds(cx, &plan, var).await? else { continue };
@@ -83,8 +83,8 @@ async fn offer(cx: Cx<'_>, compiled: &Compiled, trial: Trial) -> Result<Option<O
     Ok(filtered.filter(|_| trial.work >= FILTERED_WORK_MIN * trial.rows))
 }
 
-/// Whether the rows of all shares are expected to fit into a request. If they do not, the query runs again as a whole.
-fn has_few_rows(cx: Cx<'_>, plan: &SharedPlan<'_>, trial: Trial) -> bool {
+/// Whether the rows of all ranges are expected to fit into a request. If they do not, the query runs again as a whole.
+fn has_few_rows(cx: Cx<'_>, plan: &RangePlan<'_>, trial: Trial) -> bool {
     let rows_max = cx.sizes().get(Size::SplitBytes) / ROW_BYTES;
     let are_reduced = 2 * trial.reduced_rows <= trial.found_rows && (plan.reducer.is_some() || plan.has_groups);
     are_reduced
@@ -94,7 +94,7 @@ fn has_few_rows(cx: Cx<'_>, plan: &SharedPlan<'_>, trial: Trial) -> bool {
 }
 
 /// The terms of a variable that divide a scan into equal parts, by a sample. None if a few terms have most facts.
-async fn bounds(cx: Cx<'_>, plan: &SharedPlan<'_>, var: Var) -> Result<Option<[TermId; PARTS - 1]>> {
+async fn bounds(cx: Cx<'_>, plan: &RangePlan<'_>, var: Var) -> Result<Option<[TermId; PARTS - 1]>> {
     let Some(extents) = plan.triple.extents_within(cx, None).await? else { return Ok(None) };
     let mut ids: Vec<Id> = Vec::new();
     for extent in samples(&extents) {

@@ -1,4 +1,4 @@
-//! The rows of a share on their way to another view. Replicas number their terms differently, so the rows have term ids.
+//! The rows of a range on their way to another view. Replicas number their terms differently, so the rows have term ids.
 
 use crate::context::Cx;
 use crate::operators::group::partial::has_numbers;
@@ -11,7 +11,7 @@ use beam_wire::{CallError, Code, TermId, codec};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// One batch. The batches of a share follow one another.
+/// One batch. The batches of a range follow one another.
 #[derive(Serialize, Deserialize)]
 struct Sent {
     len: usize,
@@ -38,7 +38,7 @@ impl Encoder {
         Encoder { bytes: BytesMut::new(), bytes_max }
     }
 
-    /// Declines the share if the batch does not fit.
+    /// Declines the range if the batch does not fit.
     pub fn add(&mut self, cx: Cx<'_>, batch: &Batch) -> Result<()> {
         let mut columns = Vec::new();
         let mut bound = Vec::new();
@@ -57,7 +57,7 @@ impl Encoder {
         codec::append(&Sent { len: batch.len, columns, texts }, &mut self.bytes);
         if !are_all || self.bytes.len() > self.bytes_max {
             cx.sizes().note_reached(Size::SplitBytes);
-            return Err(QueryError::share_declined());
+            return Err(QueryError::range_declined());
         }
         Ok(())
     }
@@ -79,7 +79,7 @@ impl Encoder {
 
 type Texts = Vec<(TermId, Vec<u8>)>;
 
-/// The batches of a share, with the ids of this run.
+/// The batches of a range, with the ids of this run.
 pub fn decode(cx: Cx<'_>, mut bytes: &[u8]) -> Result<Vec<Batch>> {
     let mut batches = Vec::new();
     while !bytes.is_empty() {
@@ -92,7 +92,7 @@ pub fn decode(cx: Cx<'_>, mut bytes: &[u8]) -> Result<Vec<Batch>> {
         let columns = columns.into_iter().map(|(var, column)| Ok((var, ids_of(cx, column)?)));
         let batch = Batch::of_columns(len, columns.collect::<Result<_>>()?);
         if !batch.is_well_formed() {
-            return Err(CallError::never(Code::Invalid, "the rows of a share are malformed").into());
+            return Err(CallError::never(Code::Invalid, "the rows of a range are malformed").into());
         }
         batches.extend((len > 0).then_some(batch));
     }
