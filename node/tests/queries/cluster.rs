@@ -84,7 +84,7 @@ impl Cluster {
         for i in 0..replicas {
             builder = builder.node(&format!("view-{i}"), "a", &[Role::View]);
         }
-        Cluster::run(builder.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(8))
+        Cluster::run(builder.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(32))
     }
 
     fn run(builder: TopologyBuilder, sizes: Sizes, cores: Cores) -> Cluster {

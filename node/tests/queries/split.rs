@@ -22,6 +22,7 @@ const SPLIT: &[&str] = &[
     "SELECT (COUNT(*) AS ?n) (SUM(STRLEN(?t)) AS ?sum) (MIN(?t) AS ?min) { ?s :text ?t FILTER CONTAINS(?t, 'nowhere') }",
     "SELECT ?z (COUNT(*) AS ?n) { ?s :text ?t } GROUP BY (CONCAT('a text that no view has: ', SUBSTR(?t, 1, 4)) AS ?z)",
     "SELECT (COUNT(DISTINCT ?t) AS ?n) { ?s :text ?t FILTER CONTAINS(?t, 'nowhere at all') }",
+    "ASK { { SELECT (COUNT(*) AS ?n) { ?s :text ?t FILTER CONTAINS(?t, '7') } } FILTER(?n > 5) }",
     // Whole groups.
     "SELECT ?s (COUNT(*) AS ?n) { ?s :link ?o ; :text ?t FILTER CONTAINS(?t, ' ') ?o :link ?z } GROUP BY ?s ORDER BY DESC(?n) ?s LIMIT 7",
     "SELECT ?s (COUNT(DISTINCT ?o) AS ?n) { ?s :link ?o ; :text ?t FILTER CONTAINS(?t, ' ') ?o :link ?z } GROUP BY ?s HAVING (COUNT(*) > 3)",
@@ -40,6 +41,7 @@ const NEVER_SPLIT: &[&str] = &[
     "SELECT (COUNT(DISTINCT ?b) AS ?n) { ?s :text ?t BIND(BNODE(?t) AS ?b) }",
     "SELECT (COUNT(*) AS ?n) { ?s :text ?t FILTER(STRLEN(?t) + RAND() > 0) }",
     "SELECT (COUNT(*) AS ?n) { ?s :text ?t FILTER EXISTS { ?s :text ?u { SELECT ?k { ?x :kind ?k } LIMIT 1 } } }",
+    "SELECT (COUNT(*) AS ?n) { ?s :text ?t FILTER NOT EXISTS { ?s :text ?u { SELECT ?s (SUM(STRLEN(?v) / 3e0) AS ?m) { ?s :text ?v } GROUP BY ?s } FILTER(?m < STRLEN(?t) / 4) } FILTER CONTAINS(?t, ' ') }",
 ];
 
 fn dataset(subjects: std::ops::Range<u64>) -> Dataset {
@@ -65,7 +67,10 @@ fn loaded(sizes: Sizes) -> (Cluster, Dataset) {
 }
 
 fn rows_of(database: &dyn Database, query: &str) -> Vec<String> {
-    let (_, rows) = database.query(&format!("{} {query}", values::PREFIXES), None).expect(query);
+    let (shape, rows) = database.query(&format!("{} {query}", values::PREFIXES), None).expect(query);
+    if query.starts_with("ASK") {
+        return vec![format!("{shape:?}")];
+    }
     if query.contains("} ORDER BY") {
         rows.into_iter().flat_map(|row| sorted(vec![row])).collect()
     } else {

@@ -79,7 +79,7 @@ pub enum SplitReply {
     Offer(Box<Offer>),
     /// The rows of a range, which only the engine reads.
     Rows(Bytes),
-    /// The rows of the range are too many, or the view has another plan. The query must run as a whole.
+    /// The view is busy, has another plan, or has found too many rows. The query must run as a whole.
     Declined,
 }
 

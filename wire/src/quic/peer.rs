@@ -3,7 +3,7 @@
 use super::Lane;
 use super::call::{CallOptions, Caller};
 use super::frame::{FrameError, reason};
-use super::peers::{Lifetime, Neighbour};
+use super::peers::{Lifetime, Neighbour, Start};
 use super::principal::principal_of;
 use super::untyped::{self, AfterRequest, Items, Replies};
 use crate::codec;
@@ -56,6 +56,8 @@ pub struct Peer {
     lifetime: Arc<Lifetime>,
     /// Set if the other end of the connection is in this process, and belongs to the same node.
     pub(super) neighbour: Option<Arc<Neighbour>>,
+    /// Where such a node begins to serve a call.
+    start: Start,
 }
 
 impl Peer {
@@ -75,6 +77,7 @@ impl Peer {
             support: Arc::new(support),
             lifetime: Arc::new(lifetime),
             neighbour: None,
+            start: Start::OnCaller,
         }
     }
 
@@ -113,6 +116,12 @@ impl Peer {
         &self.connection
     }
 
+    /// The same peer for calls that may be hedged. If it is in this process, it cannot hold up their caller by blocking.
+    #[doc(hidden)]
+    pub fn for_hedged_calls(self) -> Peer {
+        Peer { start: Start::InTask, ..self }
+    }
+
     /// Starts a streaming call.
     ///
     /// # Errors
@@ -145,7 +154,7 @@ impl Peer {
                 Ok((send.into(), receive.into()))
             };
             let opened = untyped::open(&self.env, streams, request, after, options).await?;
-            callee.into_iter().for_each(|callee| callee.start());
+            callee.into_iter().for_each(|callee| callee.start(self.start));
             Ok(opened)
         })
     }

@@ -9,8 +9,8 @@ mod outages;
 mod places;
 
 pub(super) use lifetime::Lifetime;
-pub(super) use neighbour::Neighbour;
 pub use neighbour::OwnNode;
+pub(super) use neighbour::{Neighbour, Start};
 
 use super::frame::{Budget, FrameReader, FrameWriter, reason};
 use super::peer::{Refusal, certificate};

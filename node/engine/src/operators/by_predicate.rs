@@ -11,7 +11,7 @@ use crate::Result;
 use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::data::site::Site;
-use crate::plan::{Function, Group, Node, Step, Triple};
+use crate::plan::{Group, Node, Step, Triple};
 use crate::rows::batch::{Batch, Rows, Var};
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
@@ -29,10 +29,9 @@ pub struct ByPredicate<'a> {
 impl<'a> ByPredicate<'a> {
     /// None unless it is chosen for these groups of a node's rows.
     pub fn of(cx: Cx<'_>, group: &'a Group, input: &'a Node) -> Option<ByPredicate<'a>> {
-        let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
         let has_distinct = group.aggregates.iter().any(|aggregate| aggregate.distinct.is_some());
         let has_all_facts = cx.setup.site == Site::View && cx.setup.centre.is_none() && !cx.runs_range();
-        if !(only_counts && has_distinct && has_all_facts && cx.optimizes(Optimization::ByPredicate)) {
+        if !(group.only_counts() && has_distinct && has_all_facts && cx.optimizes(Optimization::ByPredicate)) {
             return None;
         }
 

@@ -3,7 +3,7 @@
 use super::parallel::Stage;
 use super::parallel::division::{SLOW_ROW_WEIGHT, trial_rows};
 use crate::context::Cx;
-use crate::plan::{Function, Group, Modifier, Sort};
+use crate::plan::{Group, Modifier, Sort};
 use crate::rows::batch::{Batch, Rows};
 use crate::rows::bits::Bits;
 use crate::rows::keys::KeySet;
@@ -31,9 +31,8 @@ impl<'a> Reduction<'a> {
         match modifier {
             Modifier::Group(group) => {
                 // A sum of floats depends on where batches end, and a replica must return the same one.
-                let only_counts =
-                    group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
-                (!group.is_volatile() && (only_counts || !cx.options.repeatable)).then_some(Reduction::Groups(group))
+                (!group.is_volatile() && (group.only_counts() || !cx.options.repeatable))
+                    .then_some(Reduction::Groups(group))
             }
             Modifier::Distinct { vars, .. } => Some(Reduction::Distinct(vars)),
             Modifier::Sort(sort) => {

@@ -118,13 +118,16 @@ impl Node {
             Node::Modified { modifier: Modifier::Group(group), .. } => group.keys.contains(var) && !group.is_volatile(),
             Node::Modified { modifier: Modifier::Distinct { vars, .. }, .. } => vars.contains(var),
             Node::Modified { .. } => false,
-            Node::Join(join) => join.only_subquery().is_some() && join.is_read_whole() && join.is_same_in_replicas(),
+            Node::Join(join) => join.only_subquery().is_some() && join.is_read_whole() && !join.is_volatile,
         }
     }
 
     fn is_same_in_replicas(&self) -> bool {
         match self {
             Node::Join(join) => join.is_same_in_replicas(),
+            Node::Modified { modifier: Modifier::Slice { .. }, .. } => false,
+            // The order of rows decides about a sum of floats, and about which of equal values is the least.
+            Node::Modified { modifier: Modifier::Group(group), .. } if !group.only_counts() => false,
             Node::Modified { input, .. } => input.is_same_in_replicas(),
         }
     }

@@ -92,7 +92,12 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, mut options: Options) -
         let vars = compiled.columns.iter().copied().collect();
         let is_graph = compiled.shape == Shape::Graph;
         if let (Shape::Boolean(_), Wanted::Result | Wanted::Analysis) = (&compiled.shape, wanted) {
-            if compiled.root.run(cx, Batch::start(), &vars).try_next().await?.is_some() {
+            let first =
+                match split::first_or_offer(cx, &compiled, &mut compiled.root.run(cx, Batch::start(), &vars)).await? {
+                    ControlFlow::Continue(first) => first,
+                    ControlFlow::Break(offer) => return end_with(cx, SplitReply::Offer(offer), &out).await,
+                };
+            if first.is_some() {
                 head = head.map(|_| Shape::Boolean(true));
                 count = 1;
             }

@@ -23,6 +23,8 @@ pub(super) fn call(
         let unnamed = || CallError::elsewhere(Code::Unavailable, format!("DNS no longer names view {node}"));
         let calling = async {
             let peer = shared.peers.peer(&shared.target(&node).ok_or_else(unnamed)?, lane).await?;
+            // A view may read its disk on the thread that serves a call.
+            let peer = if shared.has_several_nodes() { peer.for_hedged_calls() } else { peer };
             peer.call_encoded(request, deadline).await
         };
         let mut caller = calling.await.inspect_err(|_| waiting.failed())?;

@@ -113,6 +113,10 @@ impl Shared {
         self.state().nodes.get(node).map(|known| known.record.clone())
     }
 
+    pub fn has_several_nodes(&self) -> bool {
+        self.state().nodes.len() > 1
+    }
+
     /// Where to connect to a view node.
     pub fn target(&self, node: &Name) -> Option<Target> {
         self.state().nodes.get(node).map(|known| known.address.target())

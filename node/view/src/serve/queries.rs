@@ -17,12 +17,14 @@ use beam_quarantine::{Thread, in_database, request_text};
 use beam_shacl::Task;
 use beam_wire::env::{Control, Size};
 use beam_wire::message::Call;
+use beam_wire::message::contain::Involvement;
 use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};
 use beam_wire::message::query::{Estimate, ResultChunk, ViewEstimate};
 use beam_wire::message::request::ReadPatterns;
 use beam_wire::message::request::{FragmentReply, FragmentRequest, ViewEvaluate};
+use beam_wire::message::split::{Split, SplitReply};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Name, Range, Space};
+use beam_wire::{CallError, Name, Range, Space, codec};
 use futures::future::{FutureExt, maybe_done};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
@@ -92,11 +94,14 @@ impl Cursors {
 }
 
 impl ViewService {
-    pub(super) async fn query(self, call: Handle<ViewEvaluate>, trace: u128) -> Result<(), CallError> {
+    pub(super) async fn query(self, mut call: Handle<ViewEvaluate>, trace: u128) -> Result<(), CallError> {
         let ViewEvaluate { body, at, wanted, repeatable, options: mut asked } = call.request.clone();
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
         let text = in_database(request_text(&body, &asked), self.store.database());
         self.guard.quarantine.check(text.fingerprint).await?;
+        if matches!(asked.split, Some(Split::Range(_))) && self.is_busy_beside(trace) {
+            return call.reply(&ResultChunk::Rows(codec::encode(&SplitReply::Declined).into())).await;
+        }
         let control = Control::default();
         let running = self.guard.running.begin(trace, text, None, control.clone());
         self.wait_for(at, call.deadline).await?;
@@ -161,6 +166,13 @@ impl ViewService {
         });
         let slices = Slices::new(work.boxed(), is_small, Some(running)).of(tenant, self.env.now());
         self.page(call, Slices { is_whole, ..slices }, true).await
+    }
+
+    /// Whether other work has most of its cores. A view that runs one range of a request takes a further one, which is hedged.
+    fn is_busy_beside(&self, trace: u128) -> bool {
+        let cores = self.store.cores();
+        let _own = cores.occupy();
+        !cores.are_idle() && self.guard.running.involvement(trace) != Involvement::Running
     }
 
     /// Replies with the next page of a result.

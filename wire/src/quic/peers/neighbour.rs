@@ -3,7 +3,7 @@
 //! Both sides make a QUIC connection as any others do, so their certificates are checked, expire and can be revoked. Only
 //! the frames of the calls then go through memory, to the same dispatcher. They end when that connection does.
 //!
-//! A call begins on the thread of its caller, and gets a task only if it has to wait. So a small query passes all roles in one go.
+//! A call begins on the thread of its caller, and gets a task only if it has to wait, or if its caller [may hedge it](Peer::for_hedged_calls).
 
 use super::{Inner, Peers};
 use crate::env::Env;
@@ -37,6 +37,13 @@ pub(in crate::quic) struct Neighbour {
     number: OnceLock<u64>,
 }
 
+/// Where a call begins to be served.
+#[derive(Clone, Copy)]
+pub(in crate::quic) enum Start {
+    OnCaller,
+    InTask,
+}
+
 /// The side of a call that serves it.
 pub(in crate::quic) struct Callee {
     env: Env,
@@ -45,8 +52,11 @@ pub(in crate::quic) struct Callee {
 
 impl Callee {
     /// Begins to serve the call, whose request has been written.
-    pub fn start(self) {
-        self.env.tasks().serve_at_once("quic.call", self.serving);
+    pub fn start(self, start: Start) {
+        match start {
+            Start::OnCaller => self.env.tasks().serve_at_once("quic.call", self.serving),
+            Start::InTask => self.env.tasks().serve("quic.call", self.serving).detach(),
+        }
     }
 }
 

@@ -18,7 +18,7 @@ use crate::Result;
 use crate::context::Cx;
 use crate::context::spill::Overflow;
 use crate::plan::expression::Expression;
-use crate::plan::{Aggregation, Group};
+use crate::plan::{Aggregation, Function, Group};
 use crate::rows::batch::{Batch, Rows, later};
 use crate::rows::bits::Bits;
 use crate::rows::keys::KeySet;
@@ -47,6 +47,11 @@ impl Group {
     pub(super) fn run_partially<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>) -> Rows<'a> {
         let (keys, bindings) = (self.keys.clone(), Batch::start());
         Grouping { cx, group: self, keys, bindings, yields: Yields::PartialRows }.run(input)
+    }
+
+    /// Whether all its aggregates are COUNT.
+    pub fn only_counts(&self) -> bool {
+        self.aggregates.iter().all(|aggregation| matches!(aggregation.function, Function::Count))
     }
 
     /// Whether an aggregate has a random argument.
