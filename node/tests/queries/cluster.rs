@@ -78,6 +78,13 @@ impl Cluster {
         Cluster::run(node.with(|topology| topology.verdicts.slots_log2 = 12), sizes, Cores::new(cores))
     }
 
+    /// One node without a cache, whose view has no helpers that could read ahead.
+    pub fn without_cache_or_helpers() -> Cluster {
+        let node = TopologyBuilder::new(&["a"]).node("all", "a", &[Role::Log, Role::View, Role::Api]);
+        let node = node.with(|topology| (topology.verdicts.slots_log2, topology.view.cache_mib) = (12, Some(0)));
+        Cluster::run(node, Sizes::tiny().with(Size::NumberedIds, usize::MAX), Cores::new(1))
+    }
+
     /// One datacenter with so many views that hold everything. They share their cores, which are too many to be busy.
     pub fn with_replicas(replicas: usize, sizes: Sizes) -> Cluster {
         let mut builder = TopologyBuilder::new(&["a"]).node("log", "a", &[Role::Log, Role::Api]);

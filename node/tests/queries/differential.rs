@@ -191,7 +191,7 @@ fn gathering_neither_exhausts_the_memory_of_a_streamed_query_nor_delays_its_limi
     let quad = |i, predicate, object: usize| {
         Quad::new(iri(&format!("n{i}")), iri(predicate), iri(&format!("n{object}")), GraphName::DefaultGraph)
     };
-    let mut cluster = Cluster::without_cache(1);
+    let mut cluster = Cluster::without_cache_or_helpers();
     cluster.replace(&(0..NODES).flat_map(|i| [quad(i, "p", (i + 1) % NODES), quad(i, "q", i % 10)]).collect());
     let ask = |query: String| {
         let scope = Scope { memory_bytes: Some(1 << 20), ..Scope::default() };
