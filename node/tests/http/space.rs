@@ -12,7 +12,10 @@ fn a_database_beyond_its_quota_answers_inserts_with_507() {
     assert_eq!(home.run("config get quota --database shop").unwrap(), "64KiB");
 
     let upload = |count| beam.post("/db/shop/store?default", "text/turtle", numbers(count));
+    // The first part of an upload counts, so a quota below its size may refuse its next entry.
+    home.run("config set quota 1GiB --database shop").unwrap();
     upload(20_000).expect(204);
+    home.run("config set quota 64KiB --database shop").unwrap();
     becomes(507, || upload(20_001).reply().status);
     let refusal = upload(1).refused(507, "beam config set quota SIZE --database shop");
     assert_eq!(refusal.json()["code"], "storage");
