@@ -97,12 +97,14 @@ pub fn for_copies(
             if !is_kept(&fact[0]) {
                 continue;
             }
-            match (text_of(&mut fact[2]).filter(|_| texts == Texts::Own), suffix) {
-                (Some(text), None) => *facts_of_text.entry(text.clone()).or_default() += 1,
-                (Some(text), Some(suffix)) if facts_of_text[text] < VOCABULARY_FACTS_MIN => {
-                    *text = format!("{suffix} {text}")
+            if texts == Texts::Own
+                && let Some(text) = text_of(&mut fact[2])
+            {
+                match suffix {
+                    None => *facts_of_text.entry(text.clone()).or_default() += 1,
+                    Some(_) if facts_of_text[text] >= VOCABULARY_FACTS_MIN => {}
+                    Some(suffix) => *text = format!("{suffix} {text}"),
                 }
-                _ => {}
             }
             match suffix {
                 None if suffixes.is_empty() => {}

@@ -139,10 +139,9 @@ impl Entry<'_> {
 impl Drop for Entry<'_> {
     fn drop(&mut self) {
         let (registry, now) = (self.registry, self.registry.env.now());
-        let running = registry.running.of(self.id).remove(&self.id);
-        if let Some(Running { record, since, .. }) =
-            running.filter(|_| self.erased_at == registry.quarantine.erased_at())
-        {
+        let Some(Running { record, since, .. }) = registry.running.of(self.id).remove(&self.id) else { return };
+        let began_before_erasure = self.erased_at != registry.quarantine.erased_at();
+        if !began_before_erasure {
             registry.remember(QueryRecord { time: now - since, ..record }, self.outcome, now, self.erased_at);
         }
     }

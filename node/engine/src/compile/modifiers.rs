@@ -169,7 +169,7 @@ impl Compiler<'_> {
         block.reads_graph &= !variables.is_empty();
         Ok(self.sealed(block, &group.keys.clone(), |this, input| {
             // Even a sum depends on the order of its rows, if they have floating-point numbers.
-            let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
+            let only_counts = group.only_counts();
             this.reruns = if only_counts { this.reruns } else { Reruns::Differ };
             let is_set = group.aggregates.iter().all(Aggregation::ignores_repeats);
             let input = if is_set { this.as_set(input) } else { input };

@@ -21,7 +21,7 @@ pub fn finished_splits() -> u64 {
 /// See the top of this file.
 pub enum Part {
     Whole,
-    /// It runs as a whole, unless a trial shows that it is worth splitting.
+    /// The query runs as a whole, unless a trial shows that a split would pay. The cell has a trial that waits to be judged.
     OnTrial(Mutex<Option<Trial>>),
     Range(Confinement),
     /// The rows of the node with this number have come from the ranges.
@@ -66,7 +66,7 @@ impl QueryError {
 }
 
 impl Context<'_> {
-    /// Whether its trials are of use.
+    /// Whether the query may still be split: that is allowed, and it has returned nothing yet.
     pub(crate) fn is_on_trial(&self) -> bool {
         matches!(self.setup.part, Part::OnTrial(_)) && !self.state.has_result.load(Relaxed)
     }
@@ -91,7 +91,7 @@ impl Context<'_> {
         if let Part::OnTrial(reported) = &self.setup.part { lock(reported).take() } else { None }
     }
 
-    /// Whether it runs a range. All rows of its join must then come from the confined scan.
+    /// Whether this run is that of a range. All rows of its join must then come from the confined scan.
     pub(crate) fn runs_range(&self) -> bool {
         matches!(self.setup.part, Part::Range(_))
     }
@@ -109,7 +109,7 @@ impl Context<'_> {
         matches!(self.setup.part, Part::Finish(own, _) if own == node && bindings.is_start())
     }
 
-    /// Those rows.
+    /// The rows that the ranges have found. Taking them counts the query as split.
     pub(crate) fn rows_of_ranges(&self) -> Vec<Batch> {
         FINISHED.fetch_add(1, Relaxed);
         reached(Branch::QuerySplit);

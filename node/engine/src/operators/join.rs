@@ -149,9 +149,12 @@ impl Join {
             if is_gathered(cx, len) && self.has_step_for_gathered(&steps) {
                 rows = gather(cx, rows, len);
             }
-            let first = match cx.confinement(self.number).filter(|_| matches!(routing, Routing::Dividing { .. })) {
-                Some(confinement) => Box::pin(self.begin_range(cx, confinement, &needed)).await?,
-                None => Frame { is_sole, ..Frame::of(rows, steps) },
+            // Only the run of the whole join divides. Morsels and sides begin with the rows that they are given.
+            let first = match (routing, cx.confinement(self.number)) {
+                (Routing::Dividing { .. }, Some(confinement)) => {
+                    Box::pin(self.begin_range(cx, confinement, &needed)).await?
+                }
+                _ => Frame { is_sole, ..Frame::of(rows, steps) },
             };
             let mut stack = vec![first];
             let consumer = match routing {

@@ -359,6 +359,23 @@ impl Modifier {
     }
 }
 
+impl Group {
+    /// The arguments of its aggregates.
+    pub fn arguments(&self) -> impl Iterator<Item = &Expression> {
+        self.aggregates.iter().filter_map(|aggregation| aggregation.argument.as_ref())
+    }
+
+    /// Whether all its aggregates are COUNT.
+    pub fn only_counts(&self) -> bool {
+        self.aggregates.iter().all(|aggregation| matches!(aggregation.function, Function::Count))
+    }
+
+    /// Whether an aggregate has a random argument.
+    pub fn is_volatile(&self) -> bool {
+        self.arguments().any(|argument| argument.uses.volatile)
+    }
+}
+
 impl Aggregation {
     pub fn reads(&self) -> Bits {
         self.distinct

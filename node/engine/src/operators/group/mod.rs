@@ -18,7 +18,7 @@ use crate::Result;
 use crate::context::Cx;
 use crate::context::spill::Overflow;
 use crate::plan::expression::Expression;
-use crate::plan::{Aggregation, Function, Group};
+use crate::plan::{Aggregation, Group};
 use crate::rows::batch::{Batch, Rows, later};
 use crate::rows::bits::Bits;
 use crate::rows::keys::KeySet;
@@ -49,24 +49,9 @@ impl Group {
         Grouping { cx, group: self, keys, bindings, yields: Yields::PartialRows }.run(input)
     }
 
-    /// Whether all its aggregates are COUNT.
-    pub fn only_counts(&self) -> bool {
-        self.aggregates.iter().all(|aggregation| matches!(aggregation.function, Function::Count))
-    }
-
-    /// Whether an aggregate has a random argument.
-    pub fn is_volatile(&self) -> bool {
-        self.arguments().any(|argument| argument.uses.volatile)
-    }
-
     /// Whether a batch has partial rows.
     fn is_merged(&self, batch: &Batch) -> bool {
         self.aggregates.iter().any(|aggregation| aggregation.is_merged(batch))
-    }
-
-    /// The arguments of its aggregates.
-    pub fn arguments(&self) -> impl Iterator<Item = &Expression> {
-        self.aggregates.iter().filter_map(|aggregation| aggregation.argument.as_ref())
     }
 
     /// Rows that have the same groups as those of a batch: partial rows if these are fewer, and else the rows with their slow arguments.

@@ -41,7 +41,7 @@ pub struct Morsel {
     input: Input,
     pending: Bits,
     /// If it is the first task of the scan with which its join has begun, the rows of that scan.
-    pub first_of: Option<usize>,
+    first_of: Option<usize>,
 }
 
 enum Input {
@@ -63,9 +63,12 @@ impl Morsel {
         }
     }
 
-    /// The position of the step whose facts it reads.
-    pub fn step(&self) -> Option<usize> {
-        if let Input::Facts { step, .. } = self.input { Some(step) } else { None }
+    /// For the first task of a join's first scan, the position of that step, and the rows of the whole scan.
+    pub fn first_scan(&self) -> Option<(usize, usize)> {
+        match self.input {
+            Input::Facts { step, .. } => Some((step, self.first_of?)),
+            Input::Rows(_) => None,
+        }
     }
 
     /// Reads its rows.

@@ -150,7 +150,8 @@ fn task_of<'a, S: Stage + 'a>(
 ) -> Task<'a, S::Output> {
     let bytes = morsel.rows() * ROW_BYTES;
     let outputs = try_fn_stream(move |out| async move {
-        let (rows, scan) = (morsel.rows(), morsel.step().zip(morsel.first_of).filter(|_| cx.is_on_trial()));
+        let rows = morsel.rows();
+        let first_scan = morsel.first_scan();
         let (mut found_rows, mut reduced_rows) = (0, 0);
         let found = morsel.run(&cx, join, &needed).await?.inspect_ok(|batch| found_rows += batch.len);
         let mut outputs = stage.run_here(&cx, found.boxed());
@@ -160,7 +161,9 @@ fn task_of<'a, S: Stage + 'a>(
         }
         drop(outputs);
 
-        if let Some((step, all_rows)) = scan {
+        if let Some((step, all_rows)) = first_scan
+            && cx.is_on_trial()
+        {
             let work = cx.work_so_far();
             cx.report_trial(Trial { join: join.number, step, all_rows, rows, work, found_rows, reduced_rows });
         }

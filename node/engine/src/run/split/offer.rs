@@ -75,12 +75,15 @@ async fn offer(cx: Cx<'_>, compiled: &Compiled, trial: Trial) -> Result<Option<O
 
         let middle = IdRange { first: bounds[PARTS / 2 - 1], ..IdRange::ALL };
         let extents = plan.triple.extents_within(cx, Some((var, middle))).await?.unwrap_or_default();
-        if 4 * extents.iter().map(Extent::len).sum::<usize>() <= 3 * trial.all_rows {
+        // The scan is ordered by the variable if half of its terms leave clearly fewer rows. No replica then reads those of another.
+        let is_ordered = 4 * extents.iter().map(Extent::len).sum::<usize>() <= 3 * trial.all_rows;
+        if is_ordered {
             return Ok(Some(offer));
         }
         filtered = Some(offer);
     }
-    Ok(filtered.filter(|_| trial.work >= FILTERED_WORK_MIN * trial.rows))
+    let is_worth_filtering = trial.work >= FILTERED_WORK_MIN * trial.rows;
+    Ok(if is_worth_filtering { filtered } else { None })
 }
 
 /// Whether the rows of all ranges are expected to fit into a request. If they do not, the query runs again as a whole.
