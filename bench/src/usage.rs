@@ -28,6 +28,11 @@ pub fn own_cpu_seconds() -> Result<f64> {
     Ok(Duration::from(nix::time::ClockId::CLOCK_PROCESS_CPUTIME_ID.now()?).as_secs_f64())
 }
 
+/// The same for this thread.
+pub fn thread_cpu_seconds() -> Result<f64> {
+    Ok(Duration::from(nix::time::ClockId::CLOCK_THREAD_CPUTIME_ID.now()?).as_secs_f64())
+}
+
 /// The bytes that a process has written to files.
 pub fn written_bytes(process: &Process) -> Result<f64> {
     let counters = std::fs::read_to_string(format!("/proc/{}/io", process.id()))?;

@@ -1,6 +1,7 @@
 //! Writes a segment from facts and terms in memory.
 
 mod live;
+mod sorted_terms;
 
 use crate::error::Result;
 use crate::lifetimes::NEVER;
@@ -14,8 +15,8 @@ use crate::{Order, dictionary, texts};
 use beam_model::{Fact, TermId};
 use foldhash::HashMap;
 use live::LiveRows;
+use sorted_terms::{SortedTerms, Terms};
 use std::io::Write;
-use std::ops::Range;
 
 /// Collects facts and terms in any order. What is added twice is written once.
 #[derive(Default)]
@@ -28,9 +29,8 @@ pub struct Builder {
     /// The other rows of each order, each with the indexes of its insertion and its deletion.
     past: [Vec<NewRow>; 4],
     pins: Vec<u32>,
-    /// For each number, where its term is in `texts`.
-    terms: Vec<Option<Range<usize>>>,
-    texts: Vec<u8>,
+    /// By number.
+    terms: Terms,
 }
 
 /// The place of a term that a [`Builder`] lacks. It is valid only for that builder.
@@ -74,8 +74,7 @@ impl Builder {
     }
 
     fn set_term(&mut self, number: u32, term: &[u8]) {
-        self.terms[number as usize] = Some(self.texts.len()..self.texts.len() + term.len());
-        self.texts.extend_from_slice(term);
+        self.terms.places[number as usize] = Some(self.terms.append(term));
     }
 
     /// Makes merges keep the term of an id, whether or not a fact has it.
@@ -95,8 +94,8 @@ impl Builder {
         for (id, theirs) in other.numbers {
             let ours = self.number(id);
             numbers[theirs as usize] = ours;
-            if let Some(bytes) = other.terms[theirs as usize].clone() {
-                self.fill(Gap(ours), &other.texts[bytes]);
+            if let Some(term) = other.terms.get(theirs as usize) {
+                self.fill(Gap(ours), term);
             }
         }
 
@@ -115,7 +114,7 @@ impl Builder {
 
     /// Whether a term that was lacking was added since.
     pub fn is_filled(&self, Gap(number): Gap) -> bool {
-        self.terms[number as usize].is_some()
+        self.terms.places[number as usize].is_some()
     }
 
     /// Whether nothing was added.
@@ -130,18 +129,18 @@ impl Builder {
 
     /// The size of all terms together.
     pub fn term_bytes(&self) -> usize {
-        self.texts.len()
+        self.terms.bytes.len()
     }
 
     /// About how much memory it takes while it is written.
     pub fn memory_bytes(&self) -> usize {
-        32 * self.rows() + 96 * self.numbers.len() + self.texts.len()
+        32 * self.rows() + 96 * self.numbers.len() + 2 * self.term_bytes()
     }
 
     fn number(&mut self, id: TermId) -> u32 {
         *self.numbers.entry(id).or_insert_with(|| {
-            self.terms.push(None);
-            self.terms.len() as u32 - 1
+            self.terms.places.push(None);
+            self.terms.places.len() as u32 - 1
         })
     }
 
@@ -161,13 +160,14 @@ impl Builder {
         let mut locals = vec![0; ids.len()];
         (0..).zip(&ids).for_each(|(local, (_, number))| locals[*number as usize] = local);
         let localize = |numbers: [u32; 4]| numbers.map(|number| locals[number as usize]);
-        let term = |number: &u32| self.terms[*number as usize].clone().map(|bytes| &self.texts[bytes]);
 
         let mut index = Index::default();
-        let entries = ids.iter().map(|(id, number)| Ok((*id, term(number).is_some())));
+        let terms = SortedTerms::of(self.terms, &ids, threads);
+        let entries = ids.iter().zip(terms.iter()).map(|((id, _), term)| Ok((*id, term.is_some())));
         dictionary::write(pages, &mut index, ids.len() as u32, entries)?;
-        let terms = (0..).zip(&ids).filter_map(|(local, (_, number))| Some(Ok((local, term(number)?))));
-        index.texts = texts::write(pages, threads, compression, terms)?;
+        let stored = (0..).zip(terms.iter()).filter_map(|(local, term)| Some(Ok((local, term?))));
+        index.texts = texts::write(pages, threads, compression, stored)?;
+        drop(terms);
 
         let mut write_table = |table: Table, rows: &mut dyn Iterator<Item = NewRow>| -> Result<()> {
             index.tables[table.number()] = TableWriter::new(table, threads).write(pages, rows)?;

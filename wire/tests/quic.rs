@@ -318,6 +318,24 @@ async fn only_the_node_of_the_same_process_is_called_in_memory_and_only_while_it
 }
 
 #[tokio::test]
+async fn a_call_in_memory_begins_on_its_caller_unless_it_may_be_hedged() {
+    let (log, api) = pair();
+    let own = OwnNode::default();
+    own.set(&log.peers);
+    api.peers.share_process_with(own);
+    let peer = api.dial(&log).await.unwrap();
+    log.until(|| !log.peers.connections().is_empty()).await;
+
+    // The runtime has one thread, so no task runs until the caller waits.
+    let started = || log.seen.started.load(Ordering::SeqCst);
+    let _plain = peer.call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
+    assert_eq!(started(), 1);
+    let _hedged = peer.for_hedged_calls().call(&ViewStatus { watch: true }, CallOptions::default()).await.unwrap();
+    assert_eq!(started(), 1);
+    log.until(|| started() == 2).await;
+}
+
+#[tokio::test]
 async fn a_node_has_no_more_permissions_in_memory() {
     let (log, _) = pair();
     let mut call =

@@ -11,7 +11,7 @@ use crate::http_client::metrics;
 use crate::loaded::Beam;
 use crate::logs;
 use crate::turns::median;
-use crate::usage::{cpu_seconds, now};
+use crate::usage::{cpu_seconds, now, thread_cpu_seconds};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Position, Row};
 use beam_node::local::ports::free_address;
@@ -64,8 +64,13 @@ async fn measure(workload: &Workload, file: &Path, cases: &[Case]) -> Result<Fig
     let mut figures = Figures::new("cores");
     let one = Cluster::start(workload, ViewCores::One).await?;
     let all = Cluster::start(workload, ViewCores::All).await?;
-    let (floor, load) = (one.load(file).await?, all.load(file).await?);
-    add_row(&mut figures, "load", load, floor);
+    let floor = one.load(file).await?;
+    let before = all.stage_seconds().await?;
+    add_row(&mut figures, "load", all.load(file).await?, floor);
+    let (after, facts) = (all.stage_seconds().await?, all.facts().await?);
+    for ((stage, before), (_, after)) in before.into_iter().zip(after) {
+        figures.add(format!("load, for a fact: {stage}"), 1e6 * (after - before) / facts, "µs");
+    }
 
     let mut large = Vec::new();
     for case in cases {
@@ -76,8 +81,6 @@ async fn measure(workload: &Workload, file: &Path, cases: &[Case]) -> Result<Fig
         }
     }
 
-    let serial_micros = 1e3 * (load.cpu - load.parallel) / all.facts().await?;
-    figures.add("load, serial time of all threads of the view for a fact", serial_micros, "µs");
     if !large.is_empty() {
         let mean = |figure: fn(&[Spent; 2]) -> f64| geometric_mean(&Vec::from_iter(large.iter().map(figure)));
         let floor = (FLOOR, mean(|[floor, _]| floor.elapsed));
@@ -168,10 +171,28 @@ impl Cluster {
         Ok(Spent { elapsed: 1e3 * elapsed, cpu: 1e3 * cpu, parallel: 1e3 * parallel })
     }
 
-    /// A program without that metric counts as serial.
+    /// The CPU time so far of each stage of a load. Of the other processes, only an upper bound of their serial time is known.
+    async fn stage_seconds(&self) -> Result<[(&'static str, f64); 5]> {
+        let of_node = |node: &str| cpu_seconds(self.beam.nodes.process(&node.parse()?)?);
+        let serial =
+            async |stage: &str| self.metric("beam_serial_cpu_seconds_total", &format!("stage=\"{stage}\"")).await;
+        Ok([
+            ("the thread of the client that sends", thread_cpu_seconds()?),
+            ("all threads of the api node", of_node("api")?),
+            ("all threads of the log node", of_node("log")?),
+            ("serial time of applying", serial("apply").await?),
+            ("serial time of merging", serial("merge").await?),
+        ])
+    }
+
     async fn parallel_seconds(&self) -> Result<f64> {
+        self.metric("beam_parallel_cpu_seconds_total", "").await
+    }
+
+    /// It is 0 if the program has no such metric.
+    async fn metric(&self, name: &str, label: &str) -> Result<f64> {
         let text = metrics(self.metrics).await?;
-        let sample = text.lines().find(|line| line.starts_with("beam_parallel_cpu_seconds_total"));
+        let sample = text.lines().find(|line| line.starts_with(name) && line.contains(label));
         Ok(sample.and_then(|line| line.rsplit(' ').next()).map_or(Ok(0.0), str::parse)?)
     }
 }

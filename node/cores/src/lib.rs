@@ -11,7 +11,7 @@
 mod team;
 mod time;
 
-pub use time::{Work, parallel_time};
+pub use time::{Stage, Work, parallel_time};
 
 use rayon_core::{ThreadPool, ThreadPoolBuilder};
 use std::sync::atomic::AtomicUsize;

@@ -9,10 +9,38 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 static PARALLEL_NANOS: AtomicU64 = AtomicU64::new(0);
+static SERIAL_NANOS: [AtomicU64; 2] = [const { AtomicU64::new(0) }; 2];
 
 thread_local! {
     /// The CPU time at which this thread has begun parallel work, in nanoseconds. None during serial work.
     static PARALLEL_SINCE: Cell<Option<u64>> = const { Cell::new(None) };
+    /// The CPU time of all parallel work that this thread has ended.
+    static OWN_PARALLEL_NANOS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Work that has one leader at a time. So its serial time bounds the rate of a load, with any number of cores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stage {
+    /// A view judges entries, and writes their segments.
+    Apply,
+    /// A view merges segments.
+    Merge,
+}
+
+impl Stage {
+    /// The CPU time that its leaders in this process have spent on [serial](Work::Serial) work.
+    pub fn serial_time(self) -> Duration {
+        Duration::from_nanos(SERIAL_NANOS[self as usize].load(Relaxed))
+    }
+
+    /// Runs a step of it on this thread.
+    pub fn run<T>(self, step: impl FnOnce() -> T) -> T {
+        let serial_nanos = || thread_nanos().saturating_sub(OWN_PARALLEL_NANOS.get());
+        let before = serial_nanos();
+        let result = step();
+        SERIAL_NANOS[self as usize].fetch_add(serial_nanos().saturating_sub(before), Relaxed);
+        result
+    }
 }
 
 /// Whether some work could run beside other work of its team.
@@ -51,9 +79,36 @@ impl Drop for SwitchBack {
 }
 
 fn switch_to(work: Work) {
-    let now = clock_gettime(ClockId::ThreadCPUTime);
-    let now = now.tv_sec as u64 * 1_000_000_000 + now.tv_nsec as u64;
+    let now = thread_nanos();
     if let Some(since) = PARALLEL_SINCE.replace((work == Work::Parallel).then_some(now)) {
-        PARALLEL_NANOS.fetch_add(now.saturating_sub(since), Relaxed);
+        let spent = now.saturating_sub(since);
+        PARALLEL_NANOS.fetch_add(spent, Relaxed);
+        OWN_PARALLEL_NANOS.set(OWN_PARALLEL_NANOS.get() + spent);
+    }
+}
+
+fn thread_nanos() -> u64 {
+    let now = clock_gettime(ClockId::ThreadCPUTime);
+    now.tv_sec as u64 * 1_000_000_000 + now.tv_nsec as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn compute_for(time: Duration) {
+        let began = thread_nanos();
+        while Duration::from_nanos(thread_nanos() - began) < time {}
+    }
+
+    #[test]
+    fn a_stage_counts_only_what_its_leader_cannot_give_away() {
+        let (serial, item) = (Duration::from_millis(5), Duration::from_millis(50));
+        Stage::Merge.run(|| {
+            compute_for(serial);
+            Cores::new(1).map([item, item], compute_for);
+        });
+        assert!((serial..item).contains(&Stage::Merge.serial_time()), "{:?}", Stage::Merge.serial_time());
+        assert_eq!(Stage::Apply.serial_time(), Duration::ZERO);
     }
 }

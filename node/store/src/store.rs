@@ -217,7 +217,7 @@ impl Store {
     }
 
     /// Who writes a segment that applying waits for.
-    pub(crate) fn threads(&self) -> Threads {
+    pub fn threads(&self) -> Threads {
         Threads { cores: self.cores().clone(), task_rows: self.sizes().get(Size::BatchRows) }
     }
 

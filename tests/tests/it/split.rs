@@ -2,13 +2,19 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Summary};
+use beam_cores::Cores;
 use beam_disk::sim::Loss;
 use beam_testbed::TopologyBuilder;
 use beam_tests::{SimCluster, ms, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
-use beam_wire::{Name, Role, Term};
+use beam_wire::message::log::Entry;
+use beam_wire::probe::{self, Branch, Bug, Observer};
+use beam_wire::{Epoch, LogIndex, Name, Role, Term};
 use futures::future::try_join_all;
+use std::cell::Cell;
+use std::rc::Rc;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 const REPLICAS: u32 = 4;
@@ -78,6 +84,53 @@ fn another_replica_takes_the_share_of_one_that_is_paused_or_lost() {
             let began = env.now();
             ensure!(count(&client).await?.facts_fetched == TEXTS as u64);
             ensure!(env.now() - began < ms(200), "it took {:?}", env.now() - began);
+            Ok(())
+        })
+    });
+}
+
+/// Counts the queries that were finished with the rows of their ranges.
+#[derive(Default)]
+struct Splits(Cell<usize>);
+
+impl Observer for Splits {
+    fn is_planted(&self, _: Bug) -> bool {
+        false
+    }
+
+    fn reached(&self, branch: Branch) {
+        self.0.update(|count| count + usize::from(branch == Branch::QuerySplit));
+    }
+
+    fn served(&self, _: Epoch, _: LogIndex, _: &[Entry]) {}
+    fn released(&self, _: Epoch, _: LogIndex) {}
+    fn may_read(&self, _: Epoch, _: LogIndex) {}
+    fn queued(&self, _: &'static str, _: usize) {}
+}
+
+#[test]
+fn a_replica_that_is_busy_with_other_callers_declines_its_range() {
+    static CORE: LazyLock<Cores> = LazyLock::new(|| Cores::new(1));
+    with_large_stack(|| {
+        let splits = Rc::new(Splits::default());
+        probe::observe(splits.clone());
+        SimWorld::run(3, |world| async move {
+            let (mut cluster, client) = loaded(world).await?;
+            let busy = Name::new("view-1")?;
+            cluster.kill_node(&busy, Loss::Nothing).await;
+            cluster.adjust = |options| options.view_store.cores = CORE.clone();
+            cluster.start_node(&busy).await?;
+            cluster.env().sleep(Duration::from_secs(30)).await;
+
+            let other_work = CORE.occupy();
+            for _ in 0..10 {
+                count(&client).await?;
+            }
+            ensure!(splits.0.get() == 0, "{} queries were split", splits.0.get());
+
+            drop(other_work);
+            count(&client).await?;
+            ensure!(splits.0.get() == 1, "the query was not split");
             Ok(())
         })
     });

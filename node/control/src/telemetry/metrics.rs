@@ -132,6 +132,12 @@ pub fn of_cores(to: &mut Exposition, parallel: std::time::Duration) {
     to.add("parallel_cpu_seconds_total", help, &[], parallel.as_secs_f64());
 }
 
+/// Adds the CPU time that only one core of this process could spend on a stage of loading.
+pub fn of_stage(to: &mut Exposition, stage: &str, serial: std::time::Duration) {
+    let help = "CPU time of applying or merging that only one core could take.";
+    to.add("serial_cpu_seconds_total", help, &[("stage", stage)], serial.as_secs_f64());
+}
+
 /// Adds how many queries this process has finished after they were split over replicas.
 pub fn of_splits(to: &mut Exposition, finished: u64) {
     to.add("split_queries_total", "Queries that were split over replicas, and finished by this node.", &[], finished);

@@ -124,6 +124,8 @@ impl Source for Reports {
                 metrics::of_audit(&mut exposition, audit.lost_lines());
             }
             metrics::of_cores(&mut exposition, beam_cores::parallel_time());
+            metrics::of_stage(&mut exposition, "apply", beam_cores::Stage::Apply.serial_time());
+            metrics::of_stage(&mut exposition, "merge", beam_cores::Stage::Merge.serial_time());
             metrics::of_splits(&mut exposition, beam_engine::finished_splits());
             metrics::of_stderr(&mut exposition, stderr::lost_lines());
             exposition.to_string()

@@ -121,6 +121,7 @@ impl Applier {
             return Err(StorageError::Damaged(why));
         }
         verdicts.set_newest_format(options.format);
+        verdicts.set_threads(store.threads());
         let newest = ChecksumsAt { ranges: checksums, verdicts: verdicts.hash() };
         let checksums =
             Checksums::new(ranges.clone(), newest, applied, judged, unsettled.is_empty(), store.sizes().clone());

@@ -10,6 +10,7 @@ use super::queue::Queue;
 use crate::apply::{Applied, Applier, ApplyError, Pace, Run};
 use crate::error::{FailedEntries, ViewError, panic_text};
 use crate::status::SharedStatus;
+use beam_cores::Stage;
 use beam_store::{Reserve, StorageError, Store};
 use beam_wire::env::Env;
 use beam_wire::message::log::Entries;
@@ -251,12 +252,12 @@ async fn perform(
 
 impl Work {
     fn run(self, applier: &mut Applier) -> Result<Applied, ApplyError> {
-        match self {
+        Stage::Apply.run(|| match self {
             Work::Apply(run) => applier.begin(&run),
             Work::Advance => applier.advanced(),
             Work::Settle => applier.settle(),
             Work::Checkpoint => applier.write_checkpoint(),
-        }
+        })
     }
 
     /// The entries that are not applied if this work fails.

@@ -3,6 +3,7 @@
 use crate::error::{ViewError, caught};
 use crate::refusal::Refusal;
 use crate::serve::service::{CurrentService, ViewService};
+use beam_cores::Stage;
 use beam_store::{Activity, Job, StorageError, Store};
 use beam_wire::DatabaseId;
 use beam_wire::env::Env;
@@ -140,6 +141,7 @@ pub(super) async fn perform(env: &Env, job: Job) -> Result<(), StorageError> {
     // If this future is dropped, the thread must not keep the store open for the rest of a long merge.
     let awaited = Arc::new(());
     let waiting = Arc::downgrade(&awaited);
-    let written = env.blocking_aside(move || job.write(&|| waiting.strong_count() == 0)).await?;
+    let write = move || job.write(&|| waiting.strong_count() == 0);
+    let written = env.blocking_aside(|| Stage::Merge.run(write)).await?;
     env.blocking(move || written.switch()).await
 }

@@ -12,6 +12,7 @@ use super::databases::{Databases, Record};
 use super::judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
 use super::parts::{Completeness, Owner, StagedPart, StagedParts, StoredParts};
 use super::write_history::{Hashes, Marks, SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
+use beam_segments::Threads;
 use beam_store::{ClearedGraphs, Rules};
 use beam_wire::command::{
     AccessPath, Bulk, Command, CommandError, FORMAT, Fence, GRAPH_READS_FORMAT, Genesis, LIMITS_FORMAT, RELEASE_FORMAT,
@@ -25,9 +26,14 @@ use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{DatabaseId, LogIndex, SetHash, TermId, TransactionId};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The format in force until the genesis sets one.
 const FIRST_FORMAT: u16 = 1;
+
+/// Noting the writes of a fact takes about so many times as long as a row of a query takes.
+const ROWS_PER_FACT: usize = 16;
 
 const FENCED: Verdict = Verdict::Rejected(Rejection::Fenced);
 
@@ -66,7 +72,9 @@ pub struct VerdictState {
     rules: Option<Rules>,
     pub(super) databases: Databases,
     /// Chunks of the history that were written since the last checkpoint.
-    dirty: Vec<bool>,
+    dirty: Vec<AtomicBool>,
+    /// Who notes the writes of a large entry.
+    threads: Threads,
     /// The newest command format that this program reads.
     newest_format: u16,
     /// The index at which each id was committed, for the last W indexes.
@@ -89,6 +97,7 @@ impl VerdictState {
             rules: None,
             databases: Databases::new(WriteHistory::new(0), Vec::new()),
             dirty: Vec::new(),
+            threads: Threads::default(),
             newest_format: FORMAT,
             ids: HashMap::new(),
             committed: VecDeque::new(),
@@ -110,7 +119,7 @@ impl VerdictState {
     ) -> VerdictState {
         let committed: VecDeque<_> = committed.into_iter().collect();
         let ids = committed.iter().map(|(index, id)| (*id, *index)).collect();
-        let dirty = vec![false; history.chunks()];
+        let dirty = none_dirty(&history);
         let databases = Databases::new(history, records);
         VerdictState { judged, rules, databases, dirty, ids, committed, staged, hash, ..VerdictState::new() }
     }
@@ -125,6 +134,11 @@ impl VerdictState {
     /// Limits the newest format that is read, to stop at the same entry as an older program.
     pub fn set_newest_format(&mut self, format: u16) {
         self.newest_format = format;
+    }
+
+    /// Lets idle cores note the writes of large entries. That changes no verdict.
+    pub fn set_threads(&mut self, threads: Threads) {
+        self.threads = threads;
     }
 
     /// Fails if the format in force cannot be read. That happens when the data was copied from a view of a newer
@@ -175,9 +189,7 @@ impl VerdictState {
 
     /// The chunks of the history that were written since the last call.
     pub fn take_dirty(&mut self) -> Vec<usize> {
-        let chunks = self.dirty.iter().enumerate().filter(|(_, dirty)| **dirty).map(|(i, _)| i).collect();
-        self.dirty.fill(false);
-        chunks
+        (0..self.dirty.len()).filter(|chunk| std::mem::take(self.dirty[*chunk].get_mut())).collect()
     }
 
     /// The parts whose bodies are no longer needed once the next checkpoint is written.
@@ -340,7 +352,7 @@ impl VerdictState {
         let Genesis { cluster, epoch, format, slots_log2, window } = genesis;
         self.check_readable(index, format)?;
         self.databases = Databases::new(WriteHistory::new(1 << slots_log2), Vec::new());
-        self.dirty = vec![false; self.history().chunks()];
+        self.dirty = none_dirty(self.history());
         self.rules = Some(Rules { cluster, epoch, format, slots_log2, window });
         Ok(Judged::RulesChanged)
     }
@@ -491,38 +503,55 @@ impl VerdictState {
     /// Notes the writes of a committed transaction, or of one of its parts.
     pub fn note_writes(&mut self, database: DatabaseId, index: LogIndex, written: &WrittenFacts) {
         let history = self.history_of(database);
-        for kind in Hashes::of_format(self.format_in_force()) {
-            written.for_access_paths(*kind, |hashes| {
-                history.prefetch(hashes);
-                hashes.iter().for_each(|hash| self.note_write(&history, index, *hash));
-            });
-        }
+        let note = |facts| {
+            let mut change = SetHash::default();
+            for kind in Hashes::of_format(self.format_in_force()) {
+                written.for_access_paths(facts, *kind, |hashes| {
+                    history.prefetch(hashes);
+                    change += self.note_hashes(&history, index, hashes.iter().copied());
+                });
+            }
+            change
+        };
+
+        let task_facts = self.threads.task_rows.div_ceil(ROWS_PER_FACT);
+        let changes = match written.deletes.len() + written.inserts.len() > task_facts {
+            true => self.threads.cores.map(written.chunks(task_facts), note),
+            false => written.chunks(task_facts).map(note).collect(),
+        };
+        changes.into_iter().for_each(|change| self.hash += change);
     }
 
     /// The same for writes that were collected before.
     pub fn note_slots(&mut self, database: DatabaseId, index: LogIndex, slots: &SlotSet) {
         let history = self.history_of(database);
         for kind in Hashes::of_format(self.format_in_force()) {
-            slots.iter(*kind).for_each(|hash| self.note_write(&history, index, hash));
+            let change = self.note_hashes(&history, index, slots.iter(*kind));
+            self.hash += change;
         }
     }
 
     /// Notes the graph hashes of a clear, if the format has those.
     fn note_clear(&mut self, database: DatabaseId, index: LogIndex, hashes: &[u64]) {
         if self.format_in_force() >= GRAPH_READS_FORMAT {
-            let history = self.history_of(database);
-            hashes.iter().for_each(|hash| self.note_write(&history, index, *hash));
+            let change = self.note_hashes(&self.history_of(database), index, hashes.iter().copied());
+            self.hash += change;
         }
     }
 
-    #[inline]
-    fn note_write(&mut self, history: &WriteHistory, index: LogIndex, hash: u64) {
-        let (slot, before) = history.write(hash, index);
-        if before != index {
-            self.dirty[slot / SLOTS_PER_CHUNK] = true;
-            self.hash -= hash_slot(slot, before);
-            self.hash += hash_slot(slot, index);
+    /// Returns what must be added to the hash of the state. For all writes of an entry, that sum does not depend on their order.
+    #[must_use]
+    fn note_hashes(&self, history: &WriteHistory, index: LogIndex, hashes: impl Iterator<Item = u64>) -> SetHash {
+        let mut change = SetHash::default();
+        for (slot, before) in hashes.filter_map(|hash| history.write(hash, index)) {
+            let is_dirty = &self.dirty[slot / SLOTS_PER_CHUNK];
+            if !is_dirty.load(Relaxed) {
+                is_dirty.store(true, Relaxed);
+            }
+            change -= hash_slot(slot, before);
+            change += hash_slot(slot, index);
         }
+        change
     }
 
     /// Drops ids and parts that are older than the window: a transaction that uses them again is expired anyway.
@@ -538,6 +567,10 @@ impl VerdictState {
             self.hash -= hash_id(&id, index);
         }
     }
+}
+
+fn none_dirty(history: &WriteHistory) -> Vec<AtomicBool> {
+    (0..history.chunks()).map(|_| AtomicBool::new(false)).collect()
 }
 
 /// The hash of a committed id: of the byte 4, `born`, `random` and the index of the commit, all big-endian.

@@ -69,12 +69,17 @@ impl WrittenFacts {
         self.deletes.push(FactRef { subject, predicate, object, graph });
     }
 
-    /// Calls `each` with the hashes of the access paths of its facts, so many at a time that their slots fit the processor's cache.
-    pub fn for_access_paths(&self, kind: Hashes, mut each: impl FnMut(&[u64])) {
+    /// Its deletes and inserts, so many at a time.
+    pub(super) fn chunks(&self, facts: usize) -> impl Iterator<Item = &[FactRef]> {
+        self.deletes.chunks(facts).chain(self.inserts.chunks(facts))
+    }
+
+    /// Calls `each` with the hashes of the access paths of some of its facts, so many at a time that their slots fit the processor's cache.
+    pub(super) fn for_access_paths(&self, facts: &[FactRef], kind: Hashes, mut each: impl FnMut(&[u64])) {
         let default_graph = TermId::DEFAULT_GRAPH.point();
         let point = |term: u32| self.points[term as usize];
         let mut hashes = Vec::new();
-        for facts in self.deletes.chunks(128).chain(self.inserts.chunks(128)) {
+        for facts in facts.chunks(128) {
             hashes.clear();
             for FactRef { subject, predicate, object, graph } in facts {
                 let graph = graph.map_or(default_graph, point);

@@ -12,8 +12,8 @@ use std::sync::{Arc, RwLock};
 /// For each hash of an access path, modulo the number of slots, the index of the last committed write.
 ///
 /// Hashes that share a slot can cause false conflicts, never missed ones. It is a flat array because a write to that
-/// takes 11 ns, and to a hash map forty times as long. One thread writes. Readers may ask at any time whether something
-/// was written after the version that they read.
+/// takes 11 ns, and to a hash map forty times as long. The writes of one entry are noted before those of the next. Readers
+/// may ask at any time whether something was written after the version that they read.
 ///
 /// A cleared graph may have had facts with any access path, so a clear counts as a write to every plain hash.
 ///
@@ -113,12 +113,16 @@ impl WriteHistory {
         std::hint::black_box(hashes.iter().map(read).max());
     }
 
-    /// Returns the slot, and its index before this write. Only one thread may write.
-    pub(super) fn write(&self, hash: u64, index: LogIndex) -> (usize, LogIndex) {
+    /// Returns the slot, and its index before this write. None if the entry has written that slot already, also on another thread.
+    #[inline]
+    pub(super) fn write(&self, hash: u64, index: LogIndex) -> Option<(usize, LogIndex)> {
         let slot = self.slot(hash);
-        let before = LogIndex(self.slots[slot].load(Ordering::Relaxed));
-        self.slots[slot].store(index.0, Ordering::Release);
-        (slot, before)
+        // All facts of an entry share some slots. Threads that only read those do not take them out of each other's caches.
+        if self.slots[slot].load(Ordering::Relaxed) == index.0 {
+            return None;
+        }
+        let before = LogIndex(self.slots[slot].swap(index.0, Ordering::Release));
+        (before != index).then_some((slot, before))
     }
 
     /// The last committed write of something with this hash, or with another hash of the same slot.
@@ -198,11 +202,12 @@ impl SlotSet {
     pub fn add(&mut self, written: &WrittenFacts) {
         for kind in [Hashes::Plain, Hashes::InGraph] {
             let words = &mut self.words[kind as usize];
-            written.for_access_paths(kind, |hashes| {
+            let mut add = |hashes: &[u64]| {
                 for slot in hashes.iter().map(|hash| hash & self.mask) {
                     words[slot as usize / 64] |= 1 << (slot % 64);
                 }
-            });
+            };
+            written.chunks(usize::MAX).for_each(|facts| written.for_access_paths(facts, kind, &mut add));
         }
     }
 
