@@ -8,7 +8,7 @@
 
 use crate::error::Result;
 use crate::filter::FilterWriter;
-use crate::page::{PageReader, PageWriter, Section, damaged};
+use crate::page::{PREFETCHED_PAGES, PREFETCHED_PAGES_MIN, PageReader, PageWriter, Section, damaged};
 use crate::segment::{Index, Segment};
 use beam_model::TermId;
 use serde::{Deserialize, Serialize};
@@ -158,12 +158,9 @@ impl Segment {
         // Each page that is not cached is read once.
         missing.sort_unstable_by_key(|i| locals[*i]);
         let page_of = |i: &usize| locals[*i] as usize / PAGE_IDS;
-        let mut reader = PageReader::default();
-        for of_page in missing.chunk_by(|a, b| page_of(a) == page_of(b)) {
-            self.fetch_page(&mut reader, page_of(&of_page[0]), |page| {
-                of_page.iter().for_each(|i| ids[*i] = page.id(locals[*i] as usize % PAGE_IDS))
-            })?;
-        }
+        self.fetch_pages(&missing, page_of, |_, page, of_page| {
+            of_page.iter().for_each(|i| ids[*i] = page.id(locals[*i] as usize % PAGE_IDS))
+        })?;
         Ok(ids)
     }
 
@@ -221,14 +218,34 @@ impl Segment {
     /// Searches the ids at some positions, each in the page with a given number. It reads each page once, in the order of the file.
     fn search_by_page(&self, mut wanted: Vec<(usize, usize)>, ids: &[TermId], found: &mut [Option<u32>]) -> Result<()> {
         wanted.sort_unstable();
-        let mut reader = PageReader::default();
-        for of_page in wanted.chunk_by(|a, b| a.0 == b.0) {
-            let (number, positions) = (of_page[0].0, of_page.iter().map(|(_, i)| *i));
-            self.fetch_page(&mut reader, number, |page| {
-                for i in positions {
-                    found[i] = page.search(&ids[i]).ok().map(|position| (number * PAGE_IDS + position) as u32);
+        self.fetch_pages(
+            &wanted,
+            |(number, _)| *number,
+            |number, page, of_page| {
+                for (_, i) in of_page {
+                    found[*i] = page.search(&ids[*i]).ok().map(|position| (number * PAGE_IDS + position) as u32);
                 }
-            })?;
+            },
+        )
+    }
+
+    /// Reads each page that some items need, which are sorted by their pages. `read` gets its number, the page, and its items.
+    fn fetch_pages<T>(
+        &self,
+        items: &[T],
+        page_of: impl Fn(&T) -> usize,
+        mut read: impl FnMut(usize, &EncodedPage<'_>, &[T]),
+    ) -> Result<()> {
+        let by_page =
+            Vec::from_iter(items.chunk_by(|a, b| page_of(a) == page_of(b)).map(|own| (page_of(&own[0]), own)));
+        let mut reader = PageReader::default();
+        for pages in by_page.chunks(PREFETCHED_PAGES) {
+            if pages.len() >= PREFETCHED_PAGES_MIN {
+                self.index.dictionary.section.prefetch(&*self.file, pages.iter().map(|(number, _)| *number));
+            }
+            for (number, own) in pages {
+                self.fetch_page(&mut reader, *number, |page| read(*number, page, own))?;
+            }
         }
         Ok(())
     }

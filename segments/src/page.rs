@@ -12,6 +12,7 @@ use beam_model::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
+use std::ops::Range;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -19,6 +20,10 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 const READ_AHEAD_BYTES_MAX: u64 = 64 << 10;
 /// A reader that skips so few bytes counts as sequential: copying them takes no longer than another system call.
 const GAP_BYTES_MAX: u64 = 4 << 10;
+/// A disk gets so many pages to read at once. One after the other, each would wait for the whole latency of the disk.
+pub(crate) const PREFETCHED_PAGES: usize = 512;
+/// Fewer pages are not worth a further system call.
+pub(crate) const PREFETCHED_PAGES_MIN: usize = 8;
 
 /// An immutable file.
 pub trait ReadAt: Send + Sync + 'static {
@@ -30,6 +35,9 @@ pub trait ReadAt: Send + Sync + 'static {
 
     /// Fills `out` with the bytes from `offset` on.
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
+
+    /// Says that some bytes will be read soon, in this order. It changes no result, and need not look at all of them.
+    fn prefetch(&self, _ranges: &mut dyn Iterator<Item = Range<u64>>) {}
 }
 
 impl ReadAt for Vec<u8> {
@@ -58,6 +66,10 @@ impl<F: ReadAt + ?Sized> ReadAt for Arc<F> {
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         F::read_at(self, offset, out)
     }
+
+    fn prefetch(&self, ranges: &mut dyn Iterator<Item = Range<u64>>) {
+        F::prefetch(self, ranges)
+    }
 }
 
 /// Consecutive pages: the offset of each, and the end of the last.
@@ -73,6 +85,21 @@ impl Section {
     /// The size of a page in the file.
     pub fn bytes_of(&self, page: usize) -> u64 {
         self.0[page + 1] - self.0[page]
+    }
+
+    /// Announces the reads of some ascending pages. Those that a [`PageReader`] would read together become one range.
+    pub fn prefetch(&self, file: &dyn ReadAt, pages: impl Iterator<Item = usize>) {
+        let mut ranges = pages.filter_map(|page| Some(*self.0.get(page)?..*self.0.get(page + 1)?)).peekable();
+        let mut joined = std::iter::from_fn(|| {
+            let Range { start, mut end } = ranges.next()?;
+            while end - start < READ_AHEAD_BYTES_MAX
+                && let Some(next) = ranges.next_if(|next| next.start <= end + GAP_BYTES_MAX)
+            {
+                end = end.max(next.end);
+            }
+            Some(start..end)
+        });
+        file.prefetch(&mut joined);
     }
 }
 

@@ -273,6 +273,57 @@ fn reads_for(segment: &Segment, file: &Counted, locals: impl Iterator<Item = u32
     file.1.load(Relaxed) - before
 }
 
+/// A file that counts the reads which were not announced.
+#[derive(Default)]
+struct Announced {
+    bytes: Vec<u8>,
+    ranges: std::sync::Mutex<Vec<std::ops::Range<u64>>>,
+    surprises: AtomicU64,
+}
+
+impl ReadAt for Announced {
+    fn name(&self) -> &str {
+        self.bytes.name()
+    }
+
+    fn bytes(&self) -> u64 {
+        self.bytes.bytes()
+    }
+
+    fn read_at(&self, offset: u64, out: &mut [u8]) -> std::io::Result<()> {
+        let is_announced = self.ranges.lock().unwrap().iter().any(|range| range.contains(&offset));
+        self.surprises.fetch_add(u64::from(!is_announced), Relaxed);
+        self.bytes.read_at(offset, out)
+    }
+
+    fn prefetch(&self, ranges: &mut dyn Iterator<Item = std::ops::Range<u64>>) {
+        self.ranges.lock().unwrap().extend(ranges);
+    }
+}
+
+#[test]
+fn the_disk_learns_of_scattered_pages_before_they_are_read() {
+    let (_, written) = many_terms(&Memory::new(0));
+    for locals in [Vec::from_iter((0..40_000).step_by(30)), Vec::from_iter((0..40_000).step_by(4000))] {
+        let file = Arc::new(Announced { bytes: written.0.clone(), ..Announced::default() });
+        let segment = Segment::open(file.clone(), &Memory::new(0)).unwrap();
+        let before = file.surprises.load(Relaxed);
+
+        let (ids, mut terms) = (segment.term_ids(&locals).unwrap(), Vec::new());
+        let mut keep = |_, term: &[u8]| {
+            terms.push(term.to_vec());
+            std::ops::ControlFlow::Continue(())
+        };
+        segment.terms_at(&locals, &mut keep).unwrap();
+        assert!(terms.into_iter().eq(ids.iter().map(|id| id.0[1..].repeat(4))));
+        assert_eq!(file.surprises.load(Relaxed), before);
+
+        // Pages between them are announced only if they are few.
+        let announced: u64 = file.ranges.lock().unwrap().iter().map(|range| range.end - range.start).sum();
+        assert!(announced < (locals.len() as u64 * (8 << 10)).min(2 * file.bytes()), "{announced} bytes");
+    }
+}
+
 #[test]
 fn the_pages_in_use_are_cached_although_their_segment_does_not_fit() {
     const LIMIT: u64 = 1 << 20;

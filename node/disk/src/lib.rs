@@ -20,7 +20,7 @@ use redb::{BackendError, StorageBackend};
 use std::fmt::{self, Debug};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -85,6 +85,14 @@ pub struct DiskFile {
 impl DiskFile {
     pub fn new(file: impl StorageBackend) -> Self {
         Self { backend: Box::new(file), plain: None }
+    }
+
+    /// Has the disk read some ranges at once, which are needed next. If the first one is in memory, the others are taken to be there, too.
+    pub fn prefetch(&self, mut ranges: impl Iterator<Item = Range<u64>>) {
+        let Some((file, first)) = self.plain.as_ref().zip(ranges.next()) else { return };
+        if !file.read_cached(first.start, &mut [0]) {
+            beam_wire::env::off_network(|| [first].into_iter().chain(ranges).for_each(|bytes| file.prefetch(bytes)));
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use redb::StorageBackend;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
@@ -23,6 +24,16 @@ impl PlainFile {
     pub fn read_cached(&self, _offset: u64, _out: &mut [u8]) -> bool {
         false
     }
+
+    /// Has the operating system begin to read some bytes into its cache. The read that follows reports whatever has gone wrong.
+    #[cfg(target_os = "linux")]
+    pub fn prefetch(&self, bytes: Range<u64>) {
+        let Some(length) = std::num::NonZeroU64::new(bytes.end.saturating_sub(bytes.start)) else { return };
+        let _only_advice = rustix::fs::fadvise(&*self.0, bytes.start, Some(length), rustix::fs::Advice::WillNeed);
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    pub fn prefetch(&self, _bytes: Range<u64>) {}
 }
 
 impl StorageBackend for PlainFile {

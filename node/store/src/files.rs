@@ -235,6 +235,10 @@ impl ReadAt for StoredFile {
     fn read_at(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         self.file.read(offset, out).map_err(|e| io::Error::new(e.kind(), format!("{}: {e}", self.record.name)))
     }
+
+    fn prefetch(&self, ranges: &mut dyn Iterator<Item = std::ops::Range<u64>>) {
+        self.file.prefetch(ranges);
+    }
 }
 
 struct BlockWriter<'a> {

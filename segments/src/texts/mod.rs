@@ -16,7 +16,7 @@ pub(crate) use write::{Compression, write};
 use crate::column::read_number;
 use crate::dictionary::DictionaryReader;
 use crate::error::Result;
-use crate::page::{PageReader, Section, damaged};
+use crate::page::{PREFETCHED_PAGES, PREFETCHED_PAGES_MIN, PageReader, Section, damaged};
 use crate::segment::Segment;
 use crate::symbols::Symbols;
 use beam_model::TermId;
@@ -226,8 +226,8 @@ impl Segment {
     pub fn terms_at(&self, locals: &[u32], each: &mut Each<'_>) -> Result<()> {
         let index = &self.index.texts;
         let Some(lowest) = index.first.first() else { return Ok(()) };
-        let mut wanted =
-            Wanted { locals, done: locals.partition_point(|local| local < lowest), term: Vec::new(), each };
+        let done = locals.partition_point(|local| local < lowest);
+        let mut wanted = Wanted { locals, done, prefetched: 0, term: Vec::new(), each };
         let mut reader = PageReader::default();
         while !wanted.rest().is_empty() {
             self.next_terms(&mut reader, &mut wanted)?;
@@ -261,10 +261,24 @@ impl Segment {
         while let Some(number) = numbers.get(wanted.done - first).copied() {
             match places[wanted.done - first] {
                 Some((page, guess)) => self.give_term(number, page, guess, wanted)?,
-                None => self.terms_in_file(reader, number, wanted)?,
+                None => {
+                    self.prefetch_terms(wanted, |page| cached.get(page).is_some());
+                    self.terms_in_file(reader, number, wanted)?;
+                }
             }
         }
         Ok(())
+    }
+
+    /// Announces the reads of the next wanted terms, unless that is done.
+    fn prefetch_terms(&self, wanted: &mut Wanted<'_>, is_cached: impl Fn(usize) -> bool) {
+        let (index, next) = (&self.index.texts, &wanted.rest()[..wanted.rest().len().min(PREFETCHED_PAGES)]);
+        if wanted.done < wanted.prefetched || next.len() < PREFETCHED_PAGES_MIN {
+            return;
+        }
+        let pages = next.iter().map(|local| index.page_of(*local));
+        index.section.prefetch(&*self.file, pages.filter(|page| !is_cached(*page)));
+        wanted.prefetched = wanted.done + next.len();
     }
 
     /// Gives the next wanted term, from a page as the cache has it. `guess` is where it probably is.
@@ -328,6 +342,8 @@ impl Segment {
 struct Wanted<'a> {
     locals: &'a [u32],
     done: usize,
+    /// The pages of so many were announced to the file.
+    prefetched: usize,
     /// Room for a decoded term.
     term: Vec<u8>,
     each: &'a mut Each<'a>,
