@@ -295,7 +295,7 @@ impl Client {
             (None, Some(error)) => Err(LoadError::Source { loaded, error }),
             (None, None) => {
                 let deadline = self.env().now() + options.patience;
-                let checked = self.retry_until(deadline, async || database.check(self).await).await;
+                let checked = self.retry_until(deadline, || database.check(self)).await;
                 checked.map(|()| loaded).map_err(|error| LoadError::Write { loaded, error: Box::new(error) })
             }
         }
@@ -313,7 +313,7 @@ impl Client {
     /// Checks that no restore or recovery has lost a version.
     pub(crate) async fn confirm(&self, known: Option<Version>, patience: Duration) -> Result<(), ClientError> {
         let deadline = self.env().now() + patience;
-        let latest = self.retry_until(deadline, async || self.version_of(Position::Latest).await).await?.version;
+        let latest = self.retry_until(deadline, || self.version_of(Position::Latest)).await?.version;
         self.still_has(known, latest, patience).await
     }
 
@@ -328,7 +328,7 @@ impl Client {
     async fn still_has(&self, known: Option<Version>, version: Version, patience: Duration) -> Result<(), ClientError> {
         let Some(known) = known.filter(|known| known.epoch != version.epoch) else { return Ok(()) };
         let (before, deadline) = (Position::AtLeast(known.min(version)), self.env().now() + patience);
-        self.retry_until(deadline, async || self.query_all("ASK {}", before).await).await?;
+        self.retry_until(deadline, || self.query_all("ASK {}", before)).await?;
         Ok(())
     }
 
@@ -345,40 +345,50 @@ impl Client {
         let client = self.for_load().ending(deadline);
         if let Some((load, files)) = files {
             for (name, facts) in files {
-                let receipt =
-                    self.retry_until(deadline, async || client.load_receipt(load, &name, facts).await).await?;
+                let receipt = self.retry_until(deadline, || client.load_receipt(load, &name, facts)).await?;
                 receipt.into_iter().try_for_each(|receipt| batch.insert(receipt, Some(Receipt::graph())))?;
             }
         }
         let mut write = if batch.bytes() <= BATCH_BYTES_MAX {
-            let id = self.retry_until(deadline, async || client.generate_id().await).await?;
+            let id = self.retry_until(deadline, || client.generate_id()).await?;
             client.prepare_as(id, batch).await?
         } else {
             // The parts of a larger batch are sent while it is prepared, so that may fail temporarily, too.
-            self.retry_until(deadline, async || client.prepare(batch.clone()).await).await?
+            self.retry_until(deadline, || client.prepare(batch.clone())).await?
         };
-        let send = async || {
-            database.check_if_due(&client).await?;
-            client.send(&mut write, false).await
-        };
-        let written = self.retry_until(deadline, send).await?;
-        Ok((number, facts, written.version))
+        loop {
+            let sending = async {
+                database.check_if_due(&client).await?;
+                client.send(&mut write, false).await
+            };
+            match sending.await {
+                Ok(written) => return Ok((number, facts, written.version)),
+                Err(error) => self.pause_after(error, deadline).await?,
+            }
+        }
     }
 
-    /// Repeats a call after temporary errors, until the deadline.
-    async fn retry_until<T>(
+    /// Repeats a call after temporary errors, until the deadline. With an async closure, the caller's future would not be `Send`.
+    async fn retry_until<T, F: Future<Output = Result<T, ClientError>>>(
         &self,
         deadline: Instant,
-        mut call: impl AsyncFnMut() -> Result<T, ClientError>,
+        mut call: impl FnMut() -> F,
     ) -> Result<T, ClientError> {
         loop {
             match call().await {
-                Err(error) if is_temporary(&error) && self.env().now() + BATCH_PAUSE < deadline => {
-                    self.env().sleep(BATCH_PAUSE).await;
-                }
-                outcome => return outcome,
+                Ok(found) => return Ok(found),
+                Err(error) => self.pause_after(error, deadline).await?,
             }
         }
+    }
+
+    /// Waits before the next attempt. Returns the error if it is final, or if there is no time for another.
+    async fn pause_after(&self, error: ClientError, deadline: Instant) -> Result<(), ClientError> {
+        if !is_temporary(&error) || self.env().now() + BATCH_PAUSE >= deadline {
+            return Err(error);
+        }
+        self.env().sleep(BATCH_PAUSE).await;
+        Ok(())
     }
 }
 
