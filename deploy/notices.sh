@@ -38,6 +38,11 @@ done <<<"$libraries"
 printf '\n======== world-atlas 2.0.2 (ISC), the base map of the web page\n'
 sed -En '/^\/\/ Made with Natural Earth/,/^$/ s|^// ?||p' node/gateway/src/page/assets/world.js
 
+for library in codemirror dagre; do
+    printf '\n======== %s.js (MIT), a library of the web page\n' "$library"
+    sed -En '3,/^$/ s|^// ?||p' "node/gateway/src/page/assets/$library.js"
+done
+
 printf '\n======== schema.org 30.0 (CC-BY-SA-3.0), the terms of the built-in JSON-LD context\n'
 sed -En 's/^# //p' node/rdf/src/read/jsonld/schema_org.txt
 

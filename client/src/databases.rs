@@ -11,6 +11,7 @@ use beam_wire::message::Kind;
 use beam_wire::message::database::{
     ApiChangeDatabase, ApiDatabases, DatabaseChange, DatabaseList as Listed, InDatabase,
 };
+use beam_wire::message::space::ApiSize;
 use beam_wire::{CallError, Code, LogIndex, Position, TransactionId, Version};
 
 /// A database of a cluster, from its creation to its drop.
@@ -102,6 +103,15 @@ impl Client {
             }
             listed => listed,
         }
+    }
+
+    /// The size of this client's database in bytes, as its [quota](crate::Settings::quota_bytes) counts it: one replica of its current
+    /// facts on disk, with the parts of uncommitted transactions.
+    ///
+    /// # Errors
+    /// As [`Client::api_load`]; [`ClientError::NodeTooOld`] until an api node runs version 0.3.0.
+    pub async fn size(&self) -> Result<u64, ClientError> {
+        self.ask_any(&ApiSize).await
     }
 
     /// Creates an empty database, and returns the first version that has it. It needs the certificate of an admin of all databases.

@@ -2,12 +2,17 @@
 
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Chromium } from "./chromium.mjs";
 import { Tab } from "./tab.mjs";
 
 export const BEAM = process.env.BEAM_URL && new URL(process.env.BEAM_URL).origin;
 export const WORLD = "https://example.org/world/";
 export const PREFIX = `PREFIX : <${WORLD}>\n`;
+export const COMPLETIONS = "#editor [role=option]";
+
+/** For so long, a new list of completions leaves all keys to the text. */
+const LIST_DEAF_MS = 100;
 
 let browser;
 
@@ -60,6 +65,25 @@ export async function run(tab, text) {
   await tab.sees("#result[aria-busy=false]");
 }
 
+/** Takes the selected completion with a key. */
+export async function accept(tab, key) {
+  await tab.sees(`${COMPLETIONS}[aria-selected]`);
+  await sleep(LIST_DEAF_MS);
+  await tab.press(key);
+}
+
+export async function copyLink(tab) {
+  await tab.click("#share");
+  await tab.sees("#toast", /copied/);
+  return tab.evaluate(() => navigator.clipboard.readText());
+}
+
+export async function signIn(tab, address, token) {
+  await tab.load(address);
+  await tab.fill("#token", token);
+  await tab.press("Enter");
+}
+
 export const browse = (iri) => `#/browse?${new URLSearchParams({ iri })}`;
 
 /** A request to the gateway that bypasses the browser. */
@@ -83,4 +107,17 @@ export async function stoppedDatacenters() {
 
 export async function startAllDatacenters() {
   for (const stopped of await stoppedDatacenters()) await post(`api/datacenters/${stopped}/start`);
+}
+
+/** Runs in the page. The texts of the graph that cover another one, or lie outside of the picture. */
+export function overlappingTexts() {
+  const page = document.querySelector("main:not([hidden])");
+  const picture = page.querySelector(".graph svg").getBoundingClientRect();
+  const texts = [...page.querySelectorAll(".vertex text, .edge text, .more")];
+  const boxes = texts.map((text) => text.getBoundingClientRect());
+  const meet = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+  const isInside = (box) =>
+    box.left >= picture.left && box.right <= picture.right && box.top >= picture.top && box.bottom <= picture.bottom;
+  const isBad = (box) => !isInside(box) || boxes.some((other) => other !== box && meet(box, other));
+  return texts.filter((_, i) => isBad(boxes[i])).map(({ textContent }) => textContent);
 }

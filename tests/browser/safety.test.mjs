@@ -17,7 +17,7 @@ suite("safety", () => {
     try {
       await until("the fact in the recent version", () => ask(fact, "recent"));
       await run(tab, `SELECT "${markup}"`);
-      for (const selector of ["#highlighted", "#recent-queries", ".problem"]) await staysText(selector);
+      for (const selector of ["#source", "#recent-queries", ".problem"]) await staysText(selector);
       await run(tab, "SELECT ?o ?s (1 AS ?n) { GRAPH <urn:test:graph> { ?s ?p ?o } }");
       for (const view of ["raw", "chart", "graph", "table"]) {
         await tab.click(`#tab-${view}`);

@@ -24,12 +24,9 @@ suite("shapes and inference", () => {
 
   story("validates against a file", "", async (tab) => {
     await tab.sees("#data-summary", /graph/);
-    const choose = (text) => {
-      const chosen = new DataTransfer();
-      chosen.items.add(new File([text], "shapes.ttl"));
-      Object.assign(document.getElementById("shapes"), { files: chosen.files }).dispatchEvent(new Event("change"));
-    };
-    await tab.evaluate(choose, PREFIXES + named("t:Animal"));
+    await tab.click("#validate");
+    await tab.attach("#shapes", "shapes.ttl", PREFIXES + named("t:Animal"));
+    await tab.click("dialog[open] .primary");
     await tab.sees("#validation", /does not conform: 1 result/);
     await tab.sees("#validation td a[href*='rex']");
   });

@@ -4,7 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /** Only ends a test that would hang; no test depends on how long something takes. */
 const PATIENCE_MS = 60_000;
-const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, " ": 32, ArrowRight: 39, ArrowDown: 40, a: 65, z: 90 };
+const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, " ": 32, ArrowLeft: 37, ArrowRight: 39, ArrowDown: 40, Delete: 46, "/": 191 };
+const MODIFIERS = { Alt: 1, Ctrl: 2, Shift: 8 };
 
 /** Returns the first value of `read` that `accept` takes. */
 export async function until(what, read, accept = Boolean) {
@@ -43,8 +44,10 @@ export class Tab {
     this.on("Runtime.consoleAPICalled", ({ type, args }) => type === "error" && this.errors.push(JSON.stringify(args)));
     this.on("Log.entryAdded", ({ entry }) => {
       // Chromium logs each refused request, also a syntax error that the page goes on to show.
-      const isRefusal = entry.source === "network" && /\/(sparql|store|api\/)/.test(entry.url);
-      if (entry.level === "error" && !isRefusal) this.errors.push(`${entry.text} ${entry.url}`);
+      const isRefusal = entry.source === "network" && /\/(sparql|store|shacl|datasets|api\/)/.test(entry.url);
+      // When the user types over coloured text, Chromium itself tries to keep the colour in an attribute. No script is on the stack then.
+      const isOfEditing = entry.source === "security" && entry.text.startsWith("Applying inline style") && !entry.stackTrace;
+      if (entry.level === "error" && !isRefusal && !isOfEditing) this.errors.push(`${entry.text} ${entry.url}`);
     });
   }
 
@@ -73,10 +76,14 @@ export class Tab {
 
   /** The texts of the visible elements that match; of fields, their values. */
   texts(selector) {
-    const read = (selector) =>
-      [...document.querySelectorAll(selector)]
-        .filter((element) => element.getClientRects().length > 0)
-        .map((element) => (element.matches("input, textarea, select") ? element.value : element.textContent));
+    const read = (selector) => {
+      const textOf = (element) => {
+        if (element.matches("input, textarea, select")) return element.value;
+        const lines = element.id === "source" ? [...element.querySelectorAll(".cm-line")] : [element];
+        return lines.map(({ textContent }) => textContent).join("\n");
+      };
+      return [...document.querySelectorAll(selector)].filter((element) => element.getClientRects().length > 0).map(textOf);
+    };
     return this.evaluate(read, selector);
   }
 
@@ -130,10 +137,19 @@ export class Tab {
 
   /** @param {string} chord such as `Enter` or `Ctrl+a` */
   async press(chord) {
-    const key = chord.replace("Ctrl+", "");
-    const event = { key, windowsVirtualKeyCode: KEY_CODES[key], modifiers: key === chord ? 0 : 2 };
+    const [key, ...held] = chord.split("+").reverse();
+    const modifiers = held.reduce((all, name) => all | MODIFIERS[name], 0);
+    const event = { key, modifiers, windowsVirtualKeyCode: KEY_CODES[key] ?? key.toUpperCase().charCodeAt(0) };
     await this.send("Input.dispatchKeyEvent", { ...event, type: "keyDown", text: chord === "Enter" ? "\r" : "" });
     await this.send("Input.dispatchKeyEvent", { ...event, type: "keyUp" });
+  }
+
+  /** Presses Tab until an element has the focus. */
+  tabTo(selector) {
+    return until(`the focus on ${selector}`, async () => {
+      await this.press("Tab");
+      return (await this.texts(`${selector}:focus-visible`)).length;
+    });
   }
 
   type(text) {
@@ -143,12 +159,26 @@ export class Tab {
   /** Replaces the text of a field. */
   async fill(selector, text) {
     await this.sees(selector);
-    const selectAll = (selector) => {
-      document.querySelector(selector).focus();
-      document.querySelector(selector).select();
-    };
-    await this.evaluate(selectAll, selector);
+    await this.evaluate((selector) => document.querySelector(selector).focus(), selector);
+    await this.press("Ctrl+a");
     await this.type(text);
+  }
+
+  /** Replaces the text of the editor, and leaves the caret between its two parts. */
+  async edit(before, after) {
+    await this.fill("#source", before + after);
+    await until("the text", () => this.texts("#source"), ([text]) => text === before + after);
+    for (let i = 0; i < after.length; i++) await this.press("ArrowLeft");
+  }
+
+  /** Chooses a file in a field. */
+  async attach(selector, name, text) {
+    const attach = (selector, name, text) => {
+      const [field, chosen] = [document.querySelector(selector), new DataTransfer()];
+      chosen.items.add(new File([text], name));
+      return field && Object.assign(field, { files: chosen.files }).dispatchEvent(new Event("change"));
+    };
+    await until(selector, () => this.evaluate(attach, selector, name, text));
   }
 
   choose(selector, value) {

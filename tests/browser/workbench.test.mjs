@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { gzipSync } from "node:zlib";
-import { BEAM, ask, browse, inTab, run, story, suite, update } from "./beam.mjs";
+import { BEAM, COMPLETIONS, ask, browse, inTab, overlappingTexts, run, story, suite, update } from "./beam.mjs";
 import { Files } from "./files.mjs";
 import { until } from "./tab.mjs";
 
@@ -60,7 +60,7 @@ suite("the workbench", () => {
     await tab.click("#tab-chart");
     await tab.sees(".bars", /^kirjoitus1riimut1$/);
     await tab.fill("#source", `${PREFIXES}ASK { t:riim`);
-    await tab.sees("#suggestions li", /^t:p2riimut/);
+    await tab.sees(COMPLETIONS, /^t:p2riimut/);
   });
 
   story("finds resources by any label, whatever characters the words have", "", async (tab) => {
@@ -215,15 +215,3 @@ suite("the workbench", () => {
     ),
   );
 });
-
-/** Runs in the page. The texts of the graph that cover another one, or lie outside of the picture. */
-function overlappingTexts() {
-  const picture = document.querySelector(".graph svg").getBoundingClientRect();
-  const texts = [...document.querySelectorAll(".vertex text, .edge text, .more")];
-  const boxes = texts.map((text) => text.getBoundingClientRect());
-  const meet = (a, b) => a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
-  const isInside = (box) =>
-    box.left >= picture.left && box.right <= picture.right && box.top >= picture.top && box.bottom <= picture.bottom;
-  const isBad = (box) => !isInside(box) || boxes.some((other) => other !== box && meet(box, other));
-  return texts.filter((_, i) => isBad(boxes[i])).map(({ textContent }) => textContent);
-}

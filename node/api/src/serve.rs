@@ -29,6 +29,7 @@ use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };
 use beam_wire::message::search::ApiIndexes;
+use beam_wire::message::space::ApiSize;
 use beam_wire::message::vitals::{ApiReady, ApiVitals, ApiVitalsReply};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, Position};
@@ -246,6 +247,9 @@ impl ApiRole {
                     )
                 }))
             }
+            Kind::ApiSize => Box::pin(databases.serve::<ApiSize>(call, deadline, latest, move |database, call| {
+                Box::pin(async move { call.reply(&database.writes.quota.size(deadline).await?).await })
+            })),
             _ => self.serve_history(call, deadline),
         }
     }

@@ -27,6 +27,7 @@ pub mod health;
 pub mod partitions;
 pub mod repairs;
 pub mod repartition;
+pub mod size;
 pub mod telemetry;
 pub mod truncation;
 pub mod turns;

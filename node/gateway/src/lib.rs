@@ -36,6 +36,7 @@ mod rights;
 pub mod routes;
 pub mod scrape;
 pub mod server;
+pub mod settings;
 mod share;
 pub mod site;
 pub mod tls;

@@ -57,7 +57,6 @@ mod service;
 mod shapes;
 mod shell;
 mod signals;
-mod size;
 mod software;
 mod sparql;
 mod status;

@@ -16,6 +16,7 @@ use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };
 use beam_wire::message::search::ApiIndexes;
+use beam_wire::message::space::ApiSize;
 use beam_wire::quic::{Incoming, PeerInfo};
 use beam_wire::{CallError, DatabaseName, Name};
 use futures::future::BoxFuture;
@@ -109,6 +110,7 @@ fn describe(line: &Line, call: &Incoming) {
         in_database::<DifferenceRequest>(line, call);
         in_database::<ApiIndexes>(line, call);
         in_database::<ApiAllIndexes>(line, call);
+        in_database::<ApiSize>(line, call);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::cluster::{BEAM, Expect, Home, Server, is_installed, source};
 use beam_node::local::ports::free_address;
-use beam_testbed::skip;
+use beam_testbed::{Process, skip};
 use std::process::Command;
 
 /// The exit code of a script that lacks what it tests.
@@ -151,7 +151,7 @@ fn debian_package() {
 }
 
 /// The suites of `tests/browser` that change the cluster or its databases. They have a cluster of their own, and run beside the others.
-const SUITES_THAT_ADMINISTER: [&str; 4] = ["cluster", "databases", "history", "shapes"];
+const SUITES_THAT_ADMINISTER: [&str; 5] = ["admin", "cluster", "databases", "history", "shapes"];
 
 #[test]
 #[ignore = ".ci/long browsers"]
@@ -169,11 +169,15 @@ fn run_browser_suites(is_chosen: impl Fn(&str) -> bool) {
     if !is_installed("node") || !is_installed(&std::env::var("CHROMIUM").unwrap_or("chromium".into())) {
         return skip("the web page", "it needs node and chromium");
     }
-    let home = Home::replicated();
+    let (home, files_url) = (Home::replicated(), format!("http://{}", free_address().unwrap()));
+    home.configure(&format!("[federation]\nallow = ['{files_url}']"));
     let beam = with_sample(&home);
+    let backup = format!("backup file://{} --follow", home.path("backup").display());
+    let _backup = is_chosen("admin").then(|| Process::spawn(&mut home.command(&backup)).unwrap());
     let token = home.token("own --role writer --read urn:test:own");
     let of_shop = home.token("shop --database shop");
     let guarded = home.gateway("--tokens tokens.json");
+    let public = home.gateway("--tokens tokens.json --public");
     let files = std::fs::read_dir(source("tests/browser")).unwrap().map(|entry| entry.unwrap().path());
     let suite_of = |file: &std::path::Path| Some(file.file_name()?.to_str()?.strip_suffix(".test.mjs")?.to_owned());
     let tests: Vec<_> = files.filter(|file| suite_of(file).is_some_and(|suite| is_chosen(&suite))).collect();
@@ -181,6 +185,8 @@ fn run_browser_suites(is_chosen: impl Fn(&str) -> bool) {
     let settings = [
         ("BEAM_URL", &beam.url),
         ("BEAM_GUARDED_URL", &guarded.url),
+        ("BEAM_PUBLIC_URL", &public.url),
+        ("BEAM_FILES_URL", &files_url),
         ("BEAM_TOKEN", &token),
         ("BEAM_SHOP_TOKEN", &of_shop),
     ];

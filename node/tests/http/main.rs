@@ -3,6 +3,7 @@
 #![allow(clippy::disallowed_methods, reason = "these tests run processes, in real time")]
 
 mod access;
+mod administration;
 mod audit;
 mod bindings;
 mod callers;

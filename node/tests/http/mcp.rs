@@ -160,6 +160,9 @@ fn explores(home: &Home, client: Assistant<'_>) {
     client.gets("search", json!({ "text": "cafe", "limit": 1 }), &["truncated at 1 "]);
     client.gets("search", json!({ "text": "say \"hi\" }", "property": "ex:note" }), &[r#""say \"hi\" }""#]);
     client.gets("search", json!({ "text": "\\u0022) } cafe OR *" }), &["No resource matches"]);
+    client.gets("search", json!({ "text": "FLOO" }), &["ex:floor\t\"floor\""]);
+    client.gets("search", json!({ "text": "q3" }), &["types\nex:q3 (\"Tea room\")\t\"q3\""]);
+    client.gets("search", json!({ "text": "example" }), &["No resource matches"]);
     client.fails("search", json!({ "text": "*" }), "letters or digits");
 
     let sides = [

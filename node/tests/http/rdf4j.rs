@@ -14,7 +14,7 @@ const STATEMENTS: &str = "/repositories/default/statements";
 const SHAPES: &str = "<http://rdf4j.org/schema/rdf4j#SHACLShapeGraph>";
 const WILDCARD: &str = "http://www.openrdf.org/schema/sesame#wildcard";
 
-fn with(path: &str, parameters: &[(&str, &str)]) -> String {
+pub fn with(path: &str, parameters: &[(&str, &str)]) -> String {
     format!("{path}?{}", url::form_urlencoded::Serializer::new(String::new()).extend_pairs(parameters).finish())
 }
 

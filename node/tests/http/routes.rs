@@ -41,6 +41,8 @@ impl Shop {
         let add = |turtle| {
             self.beam.post("/db/shop/store?graph=urn:g", "text/turtle", turtle).bearer_auth(&self.root).reply()
         };
+        let index = "/db/shop/api/indexes?kind=text&predicate=urn:ex:p";
+        self.beam.request(reqwest::Method::POST, index).bearer_auth(&self.root).expect(200);
         add("@prefix ex: <urn:ex:> . ex:a ex:p 1 .");
         self.version = add("<urn:ex:a> <urn:ex:p> 2 .").header("beam-version").to_owned();
         let both =

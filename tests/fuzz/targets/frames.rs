@@ -115,6 +115,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::NodeVitals => call::<beam_wire::message::vitals::NodeVitals>,
         Kind::LogRepairs => call::<beam_wire::message::repairs::LogRepairs>,
         Kind::ApiRepairs => call::<beam_wire::message::repairs::ApiRepairs>,
+        Kind::ApiSize => call::<beam_wire::message::space::ApiSize>,
         Kind::ApiVitals => call::<beam_wire::message::vitals::ApiVitals>,
         Kind::ApiReady => call::<beam_wire::message::vitals::ApiReady>,
         Kind::NodeConfig => call::<beam_wire::message::config::NodeConfig>,

@@ -172,6 +172,7 @@ mod tests {
         LogRepairs     L V A  - - a
         ApiRepairs     - - -  r w a
         ApiReady       - - -  r w a
+        ApiSize        - - -  r w a
         ApiTransactions - - - r w a
         ApiEvaluate    - - -  r w a
         ApiPlan        - - -  r w a

@@ -111,6 +111,7 @@ pub fn takes_database(kind: Kind) -> bool {
             | ApiRevert
             | ApiIndexes
             | ApiAllIndexes
+            | ApiSize
             | ApiEvaluate
             | ApiPlan
             | ApiModify

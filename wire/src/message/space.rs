@@ -85,3 +85,9 @@ pub struct Uncommitted {
 }
 
 call!(NodeSpace -> NodeSpaceReply);
+
+/// Returns the size of a database in bytes, as its quota counts it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiSize;
+
+call!(ApiSize -> u64);

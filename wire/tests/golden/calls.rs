@@ -53,6 +53,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::NodeTurn => names::<beam_wire::message::turn::NodeTurn>(kind),
         Kind::LogRepairs => names::<beam_wire::message::repairs::LogRepairs>(kind),
         Kind::ApiRepairs => names::<beam_wire::message::repairs::ApiRepairs>(kind),
+        Kind::ApiSize => names::<beam_wire::message::space::ApiSize>(kind),
         Kind::ApiVitals => names::<beam_wire::message::vitals::ApiVitals>(kind),
         Kind::ApiReady => names::<beam_wire::message::vitals::ApiReady>(kind),
         Kind::NodeConfig => names::<beam_wire::message::config::NodeConfig>(kind),

@@ -3,7 +3,7 @@
 use crate::Samples;
 use beam_wire::command::Release;
 use beam_wire::message::metrics::Histogram;
-use beam_wire::message::space::{NodeSpace, NodeSpaceReply, Room, Uncommitted, ViewSpace};
+use beam_wire::message::space::{ApiSize, NodeSpace, NodeSpaceReply, Room, Uncommitted, ViewSpace};
 use beam_wire::message::turn::{NodeTurn, Standing};
 use beam_wire::message::view::Served;
 use beam_wire::message::vitals::{Ailment, ApiReady, ApiVitals, ApiVitalsReply, Counters, NodeVitals, Packets, Vitals};
@@ -22,6 +22,8 @@ pub fn add(samples: &mut Samples) {
     let instances = vec![ViewSpace { serves, applied: LogIndex(10), database_bytes: 11, uncommitted }];
     samples.add("one", NodeSpace { database: Some(DatabaseId(7)) });
     samples.add("one", NodeSpaceReply { log: None, views: Some(room), instances });
+    samples.add("one", ApiSize);
+    samples.add("size", 20u64 << 30);
     samples.add("one", Release { id, up_to: LogIndex(8) });
 
     let second = Duration::from_secs(1);

@@ -11,7 +11,7 @@ use beam_engine::Source;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::space::{ViewSpace, no_room};
 use beam_wire::settings::{QUOTA, RESERVED, quota_of};
-use beam_wire::{CallError, Position, Role, Term, TermId, Version};
+use beam_wire::{CallError, Code, Position, Role, Term, TermId, Version};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -139,7 +139,20 @@ impl Quota {
         let counted_bytes = self.ledger.position().appended_bytes;
         let latest = self.versions.resolve(Position::Latest, deadline).await?;
         let Some(quota_bytes) = self.setting(latest, deadline).await? else { return Ok(None) };
+        Ok(Some(Usage { quota_bytes, used_bytes: self.size_at(latest).await, counted_bytes }))
+    }
 
+    /// The size of the database now, whether or not it has a quota.
+    pub async fn size(&self, deadline: Instant) -> Result<u64, CallError> {
+        let latest = self.versions.resolve(Position::Latest, deadline).await?;
+        self.sources.confirm(latest, deadline).await?;
+        let silent =
+            |_| CallError::elsewhere(Code::Unavailable, "no view has reported the size of the database in time");
+        self.space.env.timeout_at(deadline, self.size_at(latest)).await.map_err(silent)
+    }
+
+    /// Asks the views until one has applied a version.
+    async fn size_at(&self, latest: Version) -> u64 {
         let mut nodes = self.space.nodes([Role::View]);
         if nodes.iter().any(|node| node.datacenter == self.space.datacenter) {
             nodes.retain(|node| node.datacenter == self.space.datacenter);
@@ -148,7 +161,7 @@ impl Quota {
             let replies = self.space.ask(nodes.clone(), Some(self.sources.database.id)).await;
             let views = replies.into_iter().flat_map(|(_, reply)| reply.instances);
             if let Some(used_bytes) = size_of_one_replica(views.filter(|view| view.applied >= latest.index)) {
-                return Ok(Some(Usage { quota_bytes, used_bytes, counted_bytes }));
+                return used_bytes;
             }
             self.space.env.sleep(PAUSE).await;
         }

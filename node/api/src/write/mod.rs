@@ -72,7 +72,7 @@ pub(crate) struct Writes {
     sources: Arc<Sources>,
     shared: Arc<WriteShared>,
     shapes: ShapesInForce,
-    quota: Arc<Quota>,
+    pub quota: Arc<Quota>,
 }
 
 /// What the writes of all databases share.

@@ -95,6 +95,11 @@ impl Parameters {
         }
     }
 
+    /// The value of a parameter that must be given exactly once.
+    pub fn required(&self, name: &'static str) -> Result<&str, Problem> {
+        self.one(name)?.ok_or_else(|| Problem::invalid(format!("the request needs the parameter `{name}`")))
+    }
+
     /// The value of a parameter that is true or false. Its name alone means true.
     pub fn switch(&self, name: &'static str) -> Result<Option<bool>, Problem> {
         let parse = |value: &str| match value.to_ascii_lowercase().as_str() {

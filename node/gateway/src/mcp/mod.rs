@@ -13,6 +13,7 @@
 
 mod describe;
 mod labels;
+mod local_names;
 mod message;
 mod output;
 mod query;

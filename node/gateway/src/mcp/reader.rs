@@ -54,18 +54,28 @@ impl<'e> Reader<'e> {
     /// As [`Reader::select`], for the first query. Unless the call has named its version, the reader moves on to that of the result.
     pub async fn select_first(&mut self, statement: Statement) -> Result<Vec<Row>, Problem> {
         let position = if self.is_exact { Position::Exact(self.version) } else { Position::AtLeast(self.version) };
-        let (version, rows) = self.read(statement, position).await?;
+        let (version, rows) = self.read(statement, position, self.time_left()).await?;
         self.version = version;
         Ok(rows)
     }
 
     /// All rows of a query that has a limit, with long literals shortened.
     pub async fn select(&self, statement: Statement) -> Result<Vec<Row>, Problem> {
-        Ok(self.read(statement, Position::Exact(self.version)).await?.1)
+        self.select_within(statement, self.time_left()).await
     }
 
-    async fn read(&self, statement: Statement, position: Position) -> Result<(Version, Vec<Row>), Problem> {
-        let mut answer = self.exchange.client_within(self.time_left()).query_statement(&statement, position).await?;
+    /// The same within a part of the time that is left.
+    pub async fn select_within(&self, statement: Statement, time: Duration) -> Result<Vec<Row>, Problem> {
+        Ok(self.read(statement, Position::Exact(self.version), time).await?.1)
+    }
+
+    async fn read(
+        &self,
+        statement: Statement,
+        position: Position,
+        time: Duration,
+    ) -> Result<(Version, Vec<Row>), Problem> {
+        let mut answer = self.exchange.client_within(time).query_statement(&statement, position).await?;
         let mut rows = Vec::new();
         while let Some(mut row) = answer.next().await? {
             row.iter_mut().flatten().for_each(shorten);

@@ -1,12 +1,15 @@
-//! The tool `search`: finds resources by the words of their labels. `text:query` uses a text index, or scans where there is none.
+//! The tool `search`: finds resources by the words of their labels, and of their [local names](super::local_names).
+//! `text:query` uses a text index, or scans where there is none.
 
 use super::labels::{self, SKOS_XL};
+use super::local_names::{self, Among};
 use super::output::{Cell, Finished, Output};
 use super::reader::{Reader, lexical, values};
 use super::tools::{AT, Argument, Arguments, Kind, LANGUAGE, Operation, Tool};
 use crate::http::problem::Problem;
 use crate::label_properties::{NAMES, SYNONYMS};
 use crate::pipeline::exchange::Exchange;
+use beam_client::Row;
 use beam_engine::TEXT_QUERY;
 use beam_wire::Term;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,8 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const TOOL: Tool = Tool {
     name: "search",
     title: "Find resources by name",
-    description: "Finds the resources that have a label, name or title with all of these words, in any language and any graph. Case and \
-                  accents do not matter, and a part of a word suffices. Returns their IRIs and types, the closest matches first.",
+    description: "Finds the resources that have a label, name or title with all of these words, in any language and any graph, or \
+                  whose IRI ends with them. Case and the accents of labels do not matter, and a part of a word suffices. Returns their IRIs and types, the closest matches first.",
     arguments: &[
         Argument { name: "text", kind: Kind::RequiredText, description: "Plain words, such as a name." },
         Argument {
@@ -52,16 +55,19 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
     let labels_max = limit * LABELS_PER_HIT;
     let statement = reader
         .statement(&query(property.is_some(), labels_max))?
-        .bind("words", Term::string(words))
+        .bind("words", Term::string(String::from_iter(words.iter().map(|word| format!("+*{word}* ")))))
         .bind("wanted", Term::string(text.to_lowercase()))
         .bind("language", Term::string(labels::language(arguments)));
+    let searches_names = property.is_none();
     let statement = property.into_iter().fold(statement, |statement, iri| statement.bind("property", iri));
-    let rows = reader.select_first(statement).await?;
+    let mut rows = reader.select_first(statement).await?;
+    let has_more_labels = rows.len() == labels_max;
+    let has_all_names = !searches_names || add_local_names(&reader, &words, limit, &mut rows).await?;
 
     let mut seen = BTreeSet::new();
     let matches = rows.iter().filter_map(|row| row[0].as_ref().zip(row[1].as_ref()));
     let mut hits = Vec::from_iter(matches.filter(|(resource, _)| seen.insert(*resource)));
-    let has_more = hits.len() > limit || rows.len() == labels_max;
+    let has_more = hits.len() > limit || has_more_labels;
     hits.truncate(limit);
 
     let types = types_of(&reader, &hits).await?;
@@ -91,19 +97,45 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
             output.rows()
         ));
     }
+    if !has_all_names {
+        output.say(
+            "\nThe database is too large to search the names of all IRIs, so resources without a label may be missing.",
+        );
+    }
     exchange.record.rows(output.rows() as u64);
     Ok(output.finish("Add words."))
 }
 
-/// A text search for literals that have all words of a text. Only letters and digits reach it, so nothing acts as an operator.
-/// Between wildcards, they mean the same to every analyzer.
-fn words(text: &str) -> Result<String, Problem> {
+/// Adds the resources whose local names have the words. One whose name is just those words comes before all labels that have more.
+/// Returns false if time has run out.
+async fn add_local_names(
+    reader: &Reader<'_>,
+    words: &[&str],
+    limit: usize,
+    rows: &mut Vec<Row>,
+) -> Result<bool, Problem> {
+    let has_room = BTreeSet::from_iter(rows.iter().map(|row| &row[0])).len() <= limit;
+    let mut has_all = true;
+    for among in [Among::Vocabulary].into_iter().chain(has_room.then_some(Among::Subjects)) {
+        let found = local_names::find(reader, among, words, limit + 1).await?;
+        has_all &= found.is_some();
+        rows.extend(found.into_iter().flatten());
+    }
+
+    let letters = |text: &str| text.to_lowercase().replace(|c: char| !c.is_alphanumeric(), "");
+    let wanted = letters(&words.concat());
+    rows.sort_by_cached_key(|row| letters(lexical(row[1].as_ref())) != wanted);
+    Ok(has_all)
+}
+
+/// The words have only letters and digits, so nothing acts as an operator. Between wildcards, they mean the same to every analyzer.
+fn words(text: &str) -> Result<Vec<&str>, Problem> {
     let words = Vec::from_iter(text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()));
     if !(1..=WORDS_MAX).contains(&words.len()) {
         let detail = format!("`text` must have 1 to {WORDS_MAX} words of letters or digits, and has {}", words.len());
         return Err(Problem::invalid(detail));
     }
-    Ok(String::from_iter(words.iter().map(|word| format!("+*{word}* "))))
+    Ok(words)
 }
 
 /// Equal labels come first, then those that begin with the text or differ only in accents, then short ones.

@@ -1,8 +1,10 @@
 //! The web page: its files, and what it asks the gateway besides SPARQL.
 
 mod assets;
+pub(crate) mod databases;
 pub(crate) mod emptied;
 pub(crate) mod history;
+pub(crate) mod indexes;
 pub(crate) mod plan;
 pub(crate) mod running;
 pub(crate) mod settings;
@@ -16,11 +18,12 @@ use crate::http::encoding::Coding;
 use crate::http::problem::Problem;
 use crate::label_properties::{NAMES, SYNONYMS};
 use crate::pipeline::exchange::Exchange;
+use crate::pipeline::write::{Change, write};
 use crate::rights::Right;
 use crate::tokens::Databases;
 use assets::ASSETS;
 use beam_rdf::prefixes::COMMON;
-use beam_wire::{Code, Name};
+use beam_wire::{Code, Name, Version};
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderValue, REFERRER_POLICY};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
@@ -30,6 +33,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 /// Nothing from other hosts, no inline scripts, and no frame around the page.
 const POLICY: &str = "default-src 'self'; frame-ancestors 'none'; base-uri 'none'";
+/// The editor adds a style sheet of its own, which must name the nonce that replaces this text in the page.
+const NONCE: &str = "STYLE-NONCE";
 
 /// Stops and starts the datacenters of a cluster in this process.
 #[derive(Clone)]
@@ -62,11 +67,20 @@ pub(crate) fn asset(gateway: &Gateway, head: &Parts) -> Result<Response, Problem
         Some("svg") => "image/svg+xml",
         _ => "text/javascript; charset=utf-8",
     };
-    let mut response = Coding::accepted(&head.headers).respond(media_type, content.as_bytes().to_vec())?;
+    let (mut content, mut policy) = ((*content).to_owned(), POLICY.to_owned());
+    if path == "/" {
+        let nonce = format!("{:032x}", gateway.client.env().random_u128());
+        content = content.replace(NONCE, &nonce);
+        policy += &format!("; style-src 'self' 'nonce-{nonce}'");
+    }
     // The page may call its identity provider.
-    let provider = gateway.login.as_ref().and_then(|login| login.origin(&gateway.access));
-    let policy = provider.and_then(|origin| format!("{POLICY}; connect-src 'self' {origin}").try_into().ok());
-    response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy.unwrap_or(HeaderValue::from_static(POLICY)));
+    if let Some(origin) = gateway.login.as_ref().and_then(|login| login.origin(&gateway.access)) {
+        policy += &format!("; connect-src 'self' {origin}");
+    }
+
+    let mut response = Coding::accepted(&head.headers).respond(media_type, content.into_bytes())?;
+    let policy = policy.try_into().unwrap_or(HeaderValue::from_static(POLICY));
+    response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
     Ok(response)
 }
@@ -110,6 +124,8 @@ pub(crate) async fn info(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         "write": caller.write,
         "writes": caller.has(Right::Write),
         "configures": caller.has(Right::ChangeSettings),
+        "manages_databases": caller.has(Right::ManageDatabases),
+        "federates": caller.federate,
         "operates": caller.has(Right::Operate),
         "monitors": caller.has(Right::Monitor),
     })))
@@ -128,6 +144,15 @@ pub(crate) async fn control(exchange: &Exchange<'_>) -> Result<Response, Problem
     controls.orders.send(Order { datacenter, runs, done }).await.map_err(|_| stopping())?;
     outcome.await.map_err(|_| stopping())?.map_err(|why| Problem::of_code(Code::Conflict, why))?;
     Ok(empty(StatusCode::NO_CONTENT))
+}
+
+/// Makes a change of the settings, and answers with its version.
+async fn commit(
+    exchange: &Exchange<'_>,
+    change: impl Future<Output = Result<Version, Problem>> + Send,
+) -> Result<Response, Problem> {
+    let written = write(exchange, Change::Call(Box::pin(change))).await?;
+    Ok(written.label(json(&json!({ "version": written.committed.version.to_string() }))))
 }
 
 pub(crate) fn unknown() -> Problem {

@@ -1,15 +1,16 @@
 //! The settings of the database, and the hint that leads to one of them.
 
-use crate::http::body::{Response, json};
+use crate::http::body::{Incoming, Response, SizeLimit, json};
 use crate::http::problem::Problem;
+use crate::page::commit;
 use crate::pipeline::exchange::Exchange;
-use crate::pipeline::read::{Wanted, read_version};
-use crate::pipeline::write::Change;
+use crate::pipeline::read::{Wanted, read_version, resolve};
 use crate::protocols::sparql;
 use crate::rights::Right;
+use crate::settings::{self, CONTEXTS_BYTES_MAX, Key, SettingError};
 use beam_engine::Request;
 use beam_wire::{Position, Version};
-use serde_json::json;
+use serde_json::{Map, json};
 use std::collections::BTreeMap;
 
 /// The settings at the version that `at` names.
@@ -22,6 +23,11 @@ async fn describe(exchange: &Exchange<'_>, version: Version) -> Result<Response,
     if !exchange.caller.has(Right::ReadPrefixes) {
         settings.prefixes.clear();
     }
+    // Some values name graphs, which other callers may not know of.
+    let values = exchange.caller.has(Right::ChangeSettings).then(|| {
+        let named = settings::values(settings.clone()).into_iter().filter(|(key, _)| !matches!(key, Key::Prefix(_)));
+        Map::from_iter(named.map(|(key, value)| (key.to_string(), value)))
+    });
     let indexes =
         BTreeMap::from_iter(settings.text_indexes.iter().map(|(predicate, analyzer)| (predicate, analyzer.name())));
     Ok(json(&json!({
@@ -31,6 +37,7 @@ async fn describe(exchange: &Exchange<'_>, version: Version) -> Result<Response,
         "spatial_indexes": settings.spatial_indexes,
         "spatial_relations": settings.spatial_relations,
         "inference": settings.inference.name(),
+        "values": values,
     })))
 }
 
@@ -41,13 +48,44 @@ pub async fn contexts(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     read_version(exchange, Wanted::volatile(), respond).await
 }
 
-/// Sets `union-default-graph` to the value of that parameter.
-pub async fn write(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    let is_on = exchange.parameters.switch("union-default-graph")?;
-    let is_on = is_on.ok_or_else(|| Problem::invalid("name the setting: union-default-graph=true or false"))?;
-    let setting = async { Ok(exchange.client()?.set_union_default_graph(is_on).await?) };
-    let written = crate::pipeline::write::write(exchange, Change::Call(Box::pin(setting))).await?;
-    Ok(written.label(json(&json!({ "version": written.committed.version.to_string() }))))
+/// Gives the `setting` that a request names its `value`. The value of a context is the body.
+pub async fn write(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+    let client = exchange.client()?;
+    if let Some(is_on) = exchange.parameters.switch("union-default-graph")? {
+        return commit(exchange, async { Ok(client.set_union_default_graph(is_on).await?) }).await;
+    }
+
+    let key = key_in(exchange)?;
+    if let Key::Context(url) = &key {
+        let limit = SizeLimit { bytes: CONTEXTS_BYTES_MAX as u64, advice: "send a smaller context" };
+        let content = exchange.short_body(body, limit).await?;
+        return commit(exchange, async { Ok(settings::set_context(&client, url, content, "the file").await?) }).await;
+    }
+    let value = exchange.parameters.required("value")?;
+    commit(exchange, async { Ok(settings::set(&client, &key, value).await?) }).await
+}
+
+/// Takes the `setting` that a request names away, or returns it to its default.
+pub async fn remove(exchange: &Exchange<'_>) -> Result<Response, Problem> {
+    let (client, key) = (exchange.client()?, key_in(exchange)?);
+    let removing = async {
+        settings::remove(&client, &key).await?;
+        Ok(resolve(exchange, Position::Latest).await?.version)
+    };
+    commit(exchange, removing).await
+}
+
+fn key_in(exchange: &Exchange<'_>) -> Result<Key, Problem> {
+    exchange.parameters.required("setting")?.parse().map_err(Problem::invalid)
+}
+
+impl From<SettingError> for Problem {
+    fn from(error: SettingError) -> Problem {
+        match error {
+            SettingError::Invalid(why) => Problem::invalid(why),
+            SettingError::Client(error) => error.into(),
+        }
+    }
 }
 
 /// How many facts are in named graphs, if the caller's default graph is empty. Null otherwise.

@@ -1,6 +1,7 @@
 //! RDF in the body of a request: parsed on a thread while it arrives, and added to a transaction.
 
 mod choices;
+mod fetched;
 mod findings;
 mod form;
 mod shapes;
@@ -129,7 +130,8 @@ pub struct Upload<'e> {
 }
 
 enum Content {
-    Document(Syntax),
+    /// With its URL, if it was fetched.
+    Document(Syntax, Option<String>),
     /// Several files, between these boundaries.
     Multipart(String),
 }
@@ -155,7 +157,7 @@ impl<'e> Upload<'e> {
         let form = media_type.as_ref().filter(|media_type| media_type.essence_str() == "multipart/form-data");
         let content = match form.and_then(|form| form.get_param(mime::BOUNDARY)) {
             Some(boundary) => Content::Multipart(boundary.to_string()),
-            None => Content::Document(Syntax::of_body(media_type.as_ref(), &choices)?),
+            None => Content::Document(Syntax::of_body(media_type.as_ref(), &choices)?, None),
         };
         let (limit, allowance) = limits(exchange);
         let reader = Reader { exchange, choices, limit, allowance, fact_bytes: Arc::default() };
@@ -207,11 +209,12 @@ impl<'e> Upload<'e> {
         let reading = async {
             match content {
                 Content::Multipart(boundary) => form::read(&reader, chunks, boundary, &mut sink).await,
-                Content::Document(syntax) => {
+                Content::Document(syntax, url) => {
                     let may_need_contexts =
                         matches!(syntax.format, None | Some(Format::JsonLd)) && syntax.peer_format.is_none();
                     let contexts = if may_need_contexts { reader.contexts(None).await } else { Contexts::default() };
-                    reader.insert("body", syntax, &contexts, chunks, &mut sink).await
+                    sink.uploaded.files.extend(url.clone());
+                    reader.insert(url.as_deref().unwrap_or("body"), syntax, &contexts, chunks, &mut sink).await
                 }
             }
         };

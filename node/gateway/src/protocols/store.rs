@@ -191,9 +191,10 @@ impl Facts for Graphs<'_> {
     fn gather<'a>(&'a mut self, draft: &'a mut Draft) -> BoxFuture<'a, Result<Gathered, Problem>> {
         Box::pin(async move {
             let exchange = self.exchange;
-            let has_body = exchange.head.method != Method::DELETE;
-            let upload =
-                if has_body { self.body.take().map(|body| Upload::of(exchange, body)).transpose()? } else { None };
+            let upload = match self.body.take().filter(|_| exchange.head.method != Method::DELETE) {
+                Some(body) => Some(Upload::of_url_or_body(exchange, body).await?),
+                None => None,
+            };
             let (destination, is_new) = self.prepare(draft).await?;
             if let Some(upload) = upload {
                 let transaction = (!draft.is_repeat).then_some(&mut draft.transaction);

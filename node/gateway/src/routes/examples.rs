@@ -1,6 +1,7 @@
 //! A request for each row, so that one test covers all of them.
 //!
-//! They expect a database `shop`, with a fact in `<urn:g>` and the prefix `ex`. In their URLs, `{version}` stands for the version before
+//! They expect a database `shop`, with a fact in `<urn:g>`, the prefix `ex` and a text index of `ex:p`.
+//! In their URLs, `{version}` stands for the version before
 //! its last change, `{transaction}` for the last segment of the URL of an open transaction, and `unknown` for what does not exist.
 
 use super::table::ROUTES;

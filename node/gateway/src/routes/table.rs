@@ -5,7 +5,7 @@ use super::Effect::{Reads, Reports, Steps, Writes, WritesInTransaction, WritesPl
 use super::Mount::{Administration, Database, Dataset, GraphDb, Repository, Root};
 use super::{Answering, Errors, Family, Handler, Route};
 use crate::http::body::Incoming;
-use crate::page::{self, emptied, history, plan, running, settings};
+use crate::page::{self, databases, emptied, history, indexes, plan, running, settings};
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::key;
 use crate::protocols::fuseki::{activity, datasets};
@@ -211,11 +211,37 @@ pub static ROUTES: &[Route] = &[
         Box::pin(settings::contexts(exchange))
     })
     .needs(Right::Write),
-    Route::new(&API, Database, ("POST", "/api/settings"), WritesPlainly, |exchange, _| {
-        Box::pin(settings::write(exchange))
+    Route::new(&API, Database, ("POST", "/api/settings"), WritesPlainly, |exchange, body| {
+        Box::pin(settings::write(exchange, body))
     })
     .needs(Right::ChangeSettings)
-    .example("?union-default-graph=true", NO_BODY),
+    .example("?setting=inference&value=rdfs", NO_BODY),
+    Route::new(&API, Database, ("DELETE", "/api/settings"), WritesPlainly, |exchange, _| {
+        Box::pin(settings::remove(exchange))
+    })
+    .needs(Right::ChangeSettings)
+    .example("?setting=prefix.ex", NO_BODY),
+    Route::new(&API, Database, ("GET, HEAD", "/api/indexes"), Reports, |exchange, _| Box::pin(indexes::list(exchange)))
+        .needs(Right::ChangeSettings),
+    Route::new(&API, Database, ("POST", "/api/indexes"), WritesPlainly, |exchange, _| Box::pin(indexes::add(exchange)))
+        .needs(Right::ChangeSettings)
+        .example("?kind=spatial&predicate=urn:ex:p", NO_BODY),
+    Route::new(&API, Database, ("DELETE", "/api/indexes"), WritesPlainly, |exchange, _| {
+        Box::pin(indexes::remove(exchange))
+    })
+    .needs(Right::ChangeSettings)
+    .example("?kind=text&predicate=urn:ex:p", NO_BODY),
+    Route::new(&API, Database, ("GET, HEAD", "/api/size"), Reports, |exchange, _| Box::pin(databases::size(exchange)))
+        .needs(Right::ReadAll),
+    Route::new(&API, Database, ("GET, HEAD", "/api/databases"), Reports, |exchange, _| {
+        Box::pin(databases::list(exchange))
+    })
+    .about(Cluster),
+    Route::new(&API, Database, ("POST", "/api/copy"), WritesPlainly, |exchange, _| Box::pin(databases::copy(exchange)))
+        .about(Cluster)
+        .needs(Right::ManageDatabases)
+        .takes(Work::Download)
+        .example("?from=shop&to=shop-new", NO_BODY),
     Route::new(&API, Database, ("GET, HEAD", "/api/where"), Reads, |exchange, _| {
         Box::pin(settings::where_facts_are(exchange))
     })

@@ -31,7 +31,7 @@ enum Command {
         /// 1 to 128 letters, digits, `_`, `.` and `-`, beginning with a letter or a digit
         name: DatabaseName,
         /// Refuse inserts when one replica of its facts has this size, such as 20GiB. `beam config set quota` changes it
-        #[arg(long, value_name = "SIZE", value_parser = super::size::parse)]
+        #[arg(long, value_name = "SIZE", value_parser = beam_control::size::parse)]
         quota: Option<u64>,
         #[command(flatten)]
         report: Report,

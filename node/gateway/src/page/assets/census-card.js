@@ -1,8 +1,8 @@
-// A card of the data page: the graphs, classes or predicates with their counts, the largest first.
+// A card with graphs, classes or predicates and their counts, the largest first.
 
 import { SAMPLED_FACTS, census, censusQuery, entriesWith } from "./census.js";
 import { fill, html } from "./dom.js";
-import { number } from "./format.js";
+import { number, percentage } from "./format.js";
 import { labelOf, loadLabelsOf } from "./labels.js";
 import { sleep } from "./poll.js";
 import { knownPrefixes, prefixedName } from "./prefixes.js";
@@ -18,8 +18,6 @@ const FILTER_DELAY_MS = 250;
 export class CensusCard {
   /** @type {import("./census.js").Figures | null} */
   figures = null;
-  /** The version of the database that the figures are complete for. */
-  #version = "";
   /** @type {import("./census.js").Entry[]} Those that pass the filter. */
   #entries = [];
   #rows = FIRST_ROWS;
@@ -30,9 +28,12 @@ export class CensusCard {
   #filter;
   #options;
 
-  /** @param {{title: string, unit: string, subject: import("./census.js").Subject, action?: Function}} options */
+  /**
+   * With `whole`, each count is also shown as its percentage of that.
+   * @param {{title: string, unit: string, subject: import("./census.js").Subject, id?: string, whole?: number, action?: Function}} options
+   */
   constructor(options) {
-    const { title } = options;
+    const { title, id = title.toLowerCase() } = options;
     this.#options = options;
     const filter = {
       type: "search",
@@ -43,13 +44,11 @@ export class CensusCard {
     };
     this.#filter = html("input", { ...filter, oninput: () => this.#applyFilter() });
     const heading = html("div", { class: "bar unbroken" }, html("h2", {}, title), this.#size, this.#filter);
-    const attributes = { id: title.toLowerCase(), class: "card census" };
-    this.element = html("section", attributes, heading, this.#note, this.#body);
+    this.element = html("section", { id, class: "card census" }, heading, this.#note, this.#body);
   }
 
-  /** @type {(version: string, signal: AbortSignal, onFigures: () => void) => Promise<void>} */
-  async load(version, signal, onFigures) {
-    if (version === this.#version) return this.#applyFilter();
+  /** @type {(signal: AbortSignal, onFigures?: () => void) => Promise<boolean>} Resolves to whether all was counted. */
+  async load(signal, onFigures = undefined) {
     try {
       for await (const figures of census(this.#options.subject, signal)) {
         this.figures = figures;
@@ -58,12 +57,18 @@ export class CensusCard {
         fill(this.#size, number(figures.terms), figures.isSample && "+");
         this.#filter.hidden = figures.terms <= FIRST_ROWS && !this.#filter.value;
         this.#applyFilter();
-        onFigures();
+        onFigures?.();
       }
-      this.#version = version;
+      return true;
     } catch (error) {
       if (!signal.aborted) this.#fail(error);
+      return false;
     }
+  }
+
+  /** After the language has changed. */
+  redraw() {
+    this.#applyFilter();
   }
 
   #fail(error) {
@@ -108,7 +113,7 @@ export class CensusCard {
     const shown = this.#entries.slice(0, this.#rows);
     if (shown.length === 0) return fill(this.#body, html("p", { class: "empty" }, "There are none."));
     const prefixes = knownPrefixes();
-    const largest = Math.max(...shown.map(({ count }) => count));
+    const largest = this.#options.whole ?? Math.max(...shown.map(({ count }) => count));
     const head = html("tr", {}, html("th", {}, "Name"), html("th", { class: "count" }, this.#options.unit));
     const rows = shown.map((entry) => this.#row(entry, largest, prefixes));
     const showMore = () => {
@@ -127,12 +132,15 @@ export class CensusCard {
   #row({ term, count }, largest, prefixes) {
     const share = html("div", { class: "share" });
     share.style.width = `${(100 * count) / largest}%`;
-    const action = this.#options.action?.(term);
+    const { whole, action: actionOf } = this.#options;
+    const action = actionOf?.(term);
+    const mark = this.figures.isSample && "+";
     return html(
       "tr",
       {},
       html("td", {}, term ? termView(term, prefixes) : "Default graph", share),
-      html("td", { class: "count" }, number(count), this.figures.isSample && "+"),
+      html("td", { class: "count" }, number(count), mark),
+      whole && html("td", { class: "count muted" }, percentage(count, whole), mark),
       action !== undefined && html("td", { class: "action" }, action),
     );
   }

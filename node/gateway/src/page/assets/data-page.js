@@ -8,7 +8,8 @@ import { downloadGraph } from "./download.js";
 import { count, number } from "./format.js";
 import { currentVersion } from "./gateway.js";
 import { problemView } from "./problem.js";
-import { showValidation } from "./report.js";
+import { SchemaCard } from "./schema-card.js";
+import { askToValidate } from "./validation.js";
 import { learn, vocabulary } from "./vocabulary.js";
 
 /** @returns {import("./main.js").Page} */
@@ -25,11 +26,11 @@ export function dataPage() {
   byId("invitation").hidden = true;
   for (const element of byId("data").querySelectorAll(".for-writers")) element.hidden = !mayWrite();
   let loading = new AbortController();
-  byId("validate").addEventListener("click", () => byId("shapes").click());
-  byId("shapes").addEventListener("change", ({ target }) => {
-    showValidation(byId("validation"), [...target.files], loading.signal);
-    target.value = "";
-  });
+  byId("validate").addEventListener("click", () => askToValidate(byId("validation")));
+  const schema = new SchemaCard();
+  byId("census").before(schema.element);
+  /** The version of the database that all figures are complete for. */
+  let counted = "";
 
   function draw() {
     for (const name of ["classes", "predicates"]) {
@@ -45,7 +46,11 @@ export function dataPage() {
     try {
       const version = await currentVersion(signal);
       fill(byId("data-problem"));
-      await Promise.all(Object.values(cards).map((card) => card.load(version, signal, draw)));
+      if (version === counted) return [...Object.values(cards), schema].forEach((card) => card.redraw());
+      const areComplete = await Promise.all(Object.values(cards).map((card) => card.load(signal, draw)));
+      // Joining all classes is the most work, so it comes last.
+      if (cards.classes.figures) await schema.load(cards.classes.figures, signal);
+      if (areComplete.every(Boolean) && !signal.aborted) counted = version;
     } catch (error) {
       if (signal.aborted) return;
       fill(byId("data-problem"), problemView(error));

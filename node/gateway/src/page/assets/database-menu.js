@@ -1,7 +1,7 @@
 // The menu that chooses the database. It is hidden while `default` is the only one that the caller may use.
 
 import { DEFAULT_DATABASE, database, databaseLink, namedDatabase } from "./address.js";
-import { info } from "./database.js";
+import { changes, info } from "./database.js";
 import { byId, fill, html } from "./dom.js";
 import { databaseNames } from "./gateway.js";
 import { Problem, problemView } from "./problem.js";
@@ -32,6 +32,7 @@ export async function startDatabaseMenu() {
     location.assign(databaseLink(target.value, `#/${currentRoute().page}`));
   });
   addEventListener("focus", offerDatabases);
+  changes.addEventListener("databases", offerDatabases);
   // The browser's Back button may bring back the page with the other name chosen.
   addEventListener("pageshow", () => (byId("database").value = database));
   draw([]);

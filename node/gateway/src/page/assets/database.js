@@ -7,7 +7,7 @@ import { setDatabasePrefixes } from "./prefixes.js";
 /** The document `api/info`: the cluster's name, and the caller's token, role and rights. */
 export const info = {};
 
-export const settings = { union_default_graph: false, text_indexes: {}, inference: "none" };
+export const settings = { union_default_graph: false, prefixes: {}, text_indexes: {}, inference: "none" };
 
 /** Dispatches `settings` after they were read, `data` after this page has changed facts, and `language`. */
 export const changes = new EventTarget();

@@ -2,7 +2,7 @@
 
 import { html } from "./dom.js";
 import { count } from "./format.js";
-import { ask } from "./question.js";
+import { REVERT, ask } from "./question.js";
 import { select } from "./result.js";
 import { iriRef } from "./syntax.js";
 
@@ -10,7 +10,6 @@ import { iriRef } from "./syntax.js";
 
 const LISTED_MAX = 10;
 const COUNT_TIMEOUT_S = 3;
-const UNDO = "You can revert this on the History page, for as long as the database keeps that history.";
 const NAMES = { default: "The default graph", named: "All named graphs", matched: "The named graphs that match" };
 
 /**
@@ -28,7 +27,7 @@ export async function mayEmpty(emptied, { title, verb }, signal) {
   if (losses.length + others === 0) return true;
   const content = [
     html("ul", { class: "sizes" }, losses.map(lossView), others > 0 && html("li", {}, count(others, "more graph"))),
-    html("p", { class: "muted" }, UNDO),
+    html("p", { class: "muted" }, REVERT),
     html(
       "div",
       { class: "buttons" },

@@ -48,7 +48,7 @@ export function refresh(element, ...children) {
 
 /**
  * A `select` whose options are pairs of value and text.
- * @type {(name: string, options: string[][], value: string, onchange: () => void) => HTMLSelectElement}
+ * @type {(name: string, options: string[][], value: string, onchange?: () => void) => HTMLSelectElement}
  */
 export function choice(name, options, value, onchange) {
   const option = ([key, text]) => html("option", { value: key, selected: key === value }, text);

@@ -50,6 +50,13 @@ export async function downloadResult({ text, at, union, infer }, kind) {
   save(`result.${extension}`, request, "The query may have reached its time limit. Try again, or use beam query.");
 }
 
+/** @type {(blob: Blob, name: string) => void} */
+export function downloadBlob(blob, name) {
+  const href = URL.createObjectURL(blob);
+  html("a", { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), ADDRESS_KEPT_MS);
+}
+
 async function chooseFormat(title, formats) {
   const option = ({ extension, name, note }) => html("button", { value: extension }, name, html("small", {}, note));
   const cancel = html("div", { class: "buttons" }, html("button", { value: "" }, "Cancel"));
@@ -72,10 +79,8 @@ async function save(name, request, advice) {
   byId("downloads").append(card);
   try {
     const blob = await receive(await request(transfer.signal), (size) => fill(progress, bytes(size)), advice);
-    const href = URL.createObjectURL(blob);
-    html("a", { href, download: name }).click();
+    downloadBlob(blob, name);
     fill(progress, `${bytes(blob.size)}, complete`);
-    setTimeout(() => URL.revokeObjectURL(href), ADDRESS_KEPT_MS);
     setTimeout(dismiss, DONE_SHOWN_MS);
   } catch (error) {
     fill(progress, "not saved");

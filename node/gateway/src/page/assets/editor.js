@@ -1,58 +1,108 @@
-// The SPARQL editor: a transparent textarea over a coloured copy of its text. Selection, undo, input methods and
-// screen readers therefore work as in any textarea.
+// The SPARQL editor, which is CodeMirror. It marks syntax errors while the user types.
 
-import { completions, resourceCompletions } from "./completion.js";
-import { byId, fill, refresh } from "./dom.js";
+import {
+  EditorState,
+  EditorView,
+  bracketMatching,
+  closeBrackets,
+  closeBracketsKeymap,
+  defaultKeymap,
+  history,
+  historyKeymap,
+  isolateHistory,
+  keymap,
+  lineNumbers,
+  setDiagnostics,
+} from "./codemirror.js";
+import { assign, byId, fill } from "./dom.js";
+import { format } from "./formatter.js";
 import { checkSyntax } from "./gateway.js";
-import { highlight, placeAfter } from "./highlight.js";
+import { isAssisted, sparql } from "./highlight.js";
 import { isUpdate, significantTokens } from "./lexer.js";
 import { sleep } from "./poll.js";
-import { missingDeclarations } from "./prefixes.js";
-import { Suggestions } from "./suggestions.js";
+import { missingDeclarations, surprisingName } from "./prefixes.js";
+import { suggestions } from "./suggestions.js";
+import { toast } from "./toast.js";
+import { vocabulary } from "./vocabulary.js";
 
-/** A longer text is edited without colours, completion and checks, which would delay each key. */
-const ASSISTED_CHARACTERS_MAX = 30_000;
+/** @typedef {{from: number, to: number, message: string, severity: "error" | "warning"}} Remark */
+
 const CHECK_DELAY_MS = 600;
-const RESOURCES_DELAY_MS = 200;
 
 export class Editor {
-  /** @type {HTMLTextAreaElement} */
-  #input = byId("source");
-  #copy = byId("highlighted");
-  #suggestions = new Suggestions(this.#input, (completion) => this.#accept(completion));
+  #view;
   #check = new AbortController();
-  #lookUp = new AbortController();
-  /** @type {{offset: number, message: string} | null} */
-  #error = null;
+  /** @type {Remark | null} */
+  #remark = null;
+  #extensions;
   #onChange;
 
-  /** @param {(text: string) => void} onChange */
-  constructor(onChange) {
+  /**
+   * @param {(text: string) => void} onChange
+   * @param {() => {union?: boolean, infer?: boolean}} options those of the query, which its completions use, too
+   */
+  constructor(onChange, options) {
     this.#onChange = onChange;
-    this.#input.addEventListener("keydown", (event) => this.#key(event));
-    this.#input.addEventListener("input", (/** @type {InputEvent} */ event) => {
-      this.#changed();
-      if (/^insert(Composition)?Text$|^deleteContentBackward$/.test(event.inputType)) this.#suggest(false);
-    });
+    // The page handles the first key, wherever the focus is.
+    const keys = [
+      { key: "Mod-Enter", run: () => true },
+      { key: "Shift-Alt-f", run: () => this.format() ?? true },
+    ];
+    this.#extensions = [
+      keymap.of([...keys, ...closeBracketsKeymap, ...defaultKeymap, ...historyKeymap]),
+      [sparql, suggestions(options), history(), lineNumbers(), bracketMatching(), closeBrackets()],
+      EditorView.lineWrapping,
+      EditorView.cspNonce.of(document.querySelector("script[nonce]").nonce),
+      EditorView.contentAttributes.of({ id: "source", "aria-label": "SPARQL query or update", "aria-describedby": "hint" }),
+      EditorView.updateListener.of(({ docChanged }) => docChanged && this.#changed()),
+    ];
+    this.#view = new EditorView({ parent: byId("editor"), extensions: this.#extensions });
     byId("syntax").addEventListener("click", () => {
-      this.#input.setSelectionRange(this.#error.offset, this.#error.offset);
-      this.#input.focus();
-      this.#copy.querySelector("mark")?.scrollIntoView({ block: "nearest" });
+      this.#view.dispatch({ selection: { anchor: this.#remark.from }, scrollIntoView: true });
+      this.focus();
     });
   }
 
   get text() {
-    return this.#input.value;
+    return this.#view.state.doc.toString();
   }
 
+  /** The change can be undone. */
   set text(text) {
-    this.#input.value = text;
+    if (text !== this.text) this.#change({ changes: { from: 0, to: this.#view.state.doc.length, insert: text } });
+  }
+
+  /** The text with its caret and its history of changes. */
+  get state() {
+    return this.#view.state;
+  }
+
+  /** @param {EditorState | string} content */
+  open(content) {
+    const isNew = typeof content === "string";
+    this.#view.setState(isNew ? EditorState.create({ doc: content, extensions: this.#extensions }) : content);
     this.#changed();
+  }
+
+  focus() {
+    this.#view.focus();
   }
 
   /** Declares the known prefixes that the text uses. */
   declarePrefixes() {
-    this.#prepend(missingDeclarations(this.text));
+    const insert = missingDeclarations(this.text);
+    const anchor = this.#view.state.selection.main.head + insert.length;
+    if (insert) this.#change({ changes: { from: 0, insert }, selection: { anchor } });
+  }
+
+  /** The caret stays at its token. */
+  format() {
+    const formatted = format(this.text);
+    if (formatted === null) return toast("Close all brackets and quotes first.");
+    const caret = this.#view.state.selection.main.head;
+    const before = significantTokens(this.text).filter(({ end }) => end <= caret).length;
+    const anchor = significantTokens(formatted)[before - 1]?.end ?? 0;
+    this.#change({ changes: { from: 0, to: this.text.length, insert: formatted }, selection: { anchor } });
   }
 
   /**
@@ -69,102 +119,55 @@ export class Editor {
       .split("\n")[0]
       .replace(/^.*?line \d+, column \d+: /, "")
       .replace(/(?<=line )\d+(?=, column)/g, (line) => String(Number(line) - addedLines));
+
+    const offset = lines.join("\n").length;
+    const all = significantTokens(this.text);
+    const { start = 0, end = 0 } = all.find((token) => token.end > offset) ?? all.at(-1) ?? {};
     const message = `Line ${lines.length}, column ${problem.column}: ${reason}`;
-    this.#error = { offset: lines.join("\n").length, message };
-    this.#draw();
+    this.#show({ from: start, to: end, message, severity: "error" });
   }
 
-  get #isAssisted() {
-    return this.text.length <= ASSISTED_CHARACTERS_MAX;
-  }
-
-  #key(event) {
-    if (event.isComposing) return;
-    if (["Escape", "Enter"].includes(event.key)) this.#lookUp.abort();
-    const isPlain = !event.ctrlKey && !event.metaKey;
-    if (this.#suggestions.handle(event)) event.stopPropagation();
-    else if (event.key === " " && event.ctrlKey) this.#suggest(true);
-    else if (event.key === "Enter" && isPlain) this.#breakLine();
-    else return;
-    event.preventDefault();
+  #change(change) {
+    this.#view.dispatch({ ...change, annotations: isolateHistory.of("full"), scrollIntoView: true });
   }
 
   #changed() {
-    this.#error = null;
-    this.#lookUp.abort();
-    this.#suggestions.close();
-    this.#draw();
-    this.#checkSoon();
+    this.#check.abort();
+    this.#check = new AbortController();
+    this.#checkSoon(this.#check.signal);
     this.#onChange(this.text);
   }
 
-  #draw() {
-    byId("editor").classList.toggle("plain", !this.#isAssisted);
-    refresh(this.#copy, this.#isAssisted && highlight(this.text, this.#error?.offset ?? null));
-    fill(byId("syntax"), this.#error?.message);
-    byId("syntax").hidden = !this.#error;
-    this.#input.setAttribute("aria-invalid", String(Boolean(this.#error)));
+  /** @param {Remark | null} remark */
+  #show(remark) {
+    this.#remark = remark;
+    this.#view.dispatch(setDiagnostics(this.#view.state, remark ? [remark] : []));
+    assign(fill(byId("syntax"), remark?.message), { class: remark?.severity }).hidden = !remark;
+    assign(this.#view.contentDOM, { "aria-invalid": String(remark?.severity === "error") });
   }
 
-  async #checkSoon() {
-    this.#check.abort();
-    this.#check = new AbortController();
-    const { signal } = this.#check;
+  async #checkSoon(signal) {
+    // CodeMirror takes no change while it reports one.
+    await null;
+    if (this.#remark) this.#show(null);
     await sleep(CHECK_DELAY_MS);
-    if (signal.aborted || !this.#isAssisted || significantTokens(this.text).length === 0) return;
+    if (signal.aborted || !isAssisted(this.#view.state) || significantTokens(this.text).length === 0) return;
+
     const prologue = missingDeclarations(this.text);
     try {
       await checkSyntax(prologue + this.text, isUpdate(this.text), signal);
+      if (!signal.aborted && !this.#remark) this.#show(this.#warning());
     } catch (error) {
       if (!signal.aborted) this.markError(error, prologue.split("\n").length - 1);
     }
   }
 
-  #suggest(isRequested) {
-    const found = this.#isAssisted ? completions(this.text, this.#input.selectionStart, isRequested) : [];
-    if (found.length > 0) this.#suggestions.open(found, placeAfter(this.#copy, this.text.slice(0, found[0].start)));
-    if (this.#isAssisted) this.#suggestResources();
-  }
-
-  async #suggestResources() {
-    this.#lookUp.abort();
-    this.#lookUp = new AbortController();
-    const { signal } = this.#lookUp;
-    const caret = this.#input.selectionStart;
-    await sleep(RESOURCES_DELAY_MS);
-    const found = signal.aborted ? [] : await resourceCompletions(this.text, caret, signal);
-    const isWanted = !signal.aborted && document.activeElement === this.#input && this.#input.selectionStart === caret;
-    if (!isWanted || found.length === 0) return;
-    this.#suggestions.extend(found, placeAfter(this.#copy, this.text.slice(0, found[0].start)));
-  }
-
-  /** @param {import("./completion.js").Completion} completion */
-  #accept({ text, start, end, prologue }) {
-    this.#replace(start, end, text);
-    this.#prepend(prologue);
-    if (text.endsWith(":")) this.#suggest(true);
-  }
-
-  #breakLine() {
-    const { selectionStart, selectionEnd } = this.#input;
-    const lines = this.text.slice(0, selectionStart).split("\n");
-    const indent = /^\s*/.exec(lines.at(-1))[0] + (lines.at(-1).endsWith("{") ? "  " : "");
-    this.#replace(selectionStart, selectionEnd, `\n${indent}`);
-    this.#copy.children[lines.length]?.scrollIntoView({ block: "nearest" });
-  }
-
-  #prepend(text) {
-    if (!text) return;
-    const caret = this.#input.selectionStart + text.length;
-    this.#replace(0, 0, text);
-    this.#input.setSelectionRange(caret, caret);
-  }
-
-  #replace(start, end, text) {
-    this.#input.focus();
-    this.#input.setSelectionRange(start, end);
-    // Deprecated, but the only edit that can be undone.
-    if (!document.execCommand("insertText", false, text)) this.#input.setRangeText(text, start, end, "end");
-    this.#changed();
+  #warning() {
+    const isInData = (iri) => vocabulary.predicates.has(iri) || vocabulary.classes.has(iri);
+    const found = surprisingName(this.text, isInData);
+    if (!found) return null;
+    const { token, prefix, namespace, usual } = found;
+    const message = `In this database, ${prefix}: stands for <${namespace}>. For its usual meaning, write PREFIX ${prefix}: <${usual}>`;
+    return { from: token.start, to: token.end, message, severity: "warning" };
   }
 }

@@ -4,6 +4,7 @@ import { fill, html } from "./dom.js";
 import { number } from "./format.js";
 import { NAMES } from "./labels.js";
 import { languageRank } from "./language.js";
+import { queryLink } from "./routes.js";
 import { displayName, nameView, termKey } from "./terms.js";
 import { TYPE } from "./vocabulary.js";
 
@@ -16,14 +17,15 @@ const PATH = "http://www.w3.org/ns/shacl#path";
  * @param {import("./result.js").Row[]} rows with `predicate` and `other`
  * @param {import("./prefixes.js").Prefixes} prefixes
  * @param {(same: import("./result.js").Row[]) => any} valueView gets the rows of one value, which several graphs may have
+ * @param {Map<string, import("./network.js").Unread>} unread by predicate
  */
-export function factsView(rows, prefixes, valueView) {
+export function factsView(rows, prefixes, valueView, unread = new Map()) {
   const byPredicate = [...Map.groupBy(rows, ({ predicate }) => predicate.value).values()];
   const name = ([{ predicate }]) => displayName(predicate);
   byPredicate.sort((a, b) => place(a[0]) - place(b[0]) || name(a).localeCompare(name(b)));
   const entry = (own) => [
     html("dt", {}, nameView(own[0].predicate, prefixes)),
-    html("dd", {}, valuesView(own, valueView)),
+    html("dd", {}, valuesView(own, valueView, unread.get(own[0].predicate.value))),
   ];
   return html("dl", { class: "facts" }, byPredicate.map(entry));
 }
@@ -35,15 +37,21 @@ function place({ predicate, other }) {
   return [...kinds, other.type !== "bnode", true].indexOf(true);
 }
 
-function valuesView(rows, valueView) {
+function valuesView(rows, valueView, unread) {
   const values = [...Map.groupBy(rows, ({ other }) => termKey(other)).values()];
   const rank = ([{ other }]) => (other.type === "bnode" ? Number.MAX_VALUE : languageRank(other["xml:lang"]));
   values.sort((a, b) => rank(a) - rank(b) || displayName(a[0].other).localeCompare(displayName(b[0].other)));
   const item = (same) => html("li", {}, valueView(same));
   const first = values.slice(0, VALUES_MAX).map(item);
-  const showAll = { class: "small", onclick: () => fill(list, first, values.slice(VALUES_MAX).map(item)) };
-  const more =
-    values.length > VALUES_MAX && html("li", {}, html("button", showAll, `Show all ${number(values.length)}`));
-  const list = html("ul", {}, first, more);
+  const all = unread && html("li", {}, unreadLink(values.length, unread));
+  const showAll = { class: "small", onclick: () => fill(list, first, values.slice(VALUES_MAX).map(item), all) };
+  const showing = `Show ${unread ? "" : "all "}${number(values.length)}`;
+  const more = values.length > VALUES_MAX && html("li", {}, html("button", showAll, showing));
+  const list = html("ul", {}, first, more, all);
   return list;
+}
+
+function unreadLink(read, { count, query }) {
+  const text = count === Infinity ? "There may be more: open all as a query" : `Open all ${number(read + count)} as a query`;
+  return html("a", { class: "unread", href: queryLink(query, "latest", true) }, text);
 }

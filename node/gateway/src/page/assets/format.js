@@ -9,6 +9,12 @@ export const rounded = new Intl.NumberFormat("en", { notation: "compact", maximu
 /** @type {(n: number, noun: string) => string} */
 export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
+/** @type {(part: number, whole: number) => string} It is 100% only for all, and 0% only for none. */
+export function percentage(part, whole) {
+  const percent = Math.floor((100 * part) / whole);
+  return percent === 0 && part > 0 ? "<1%" : `${percent}%`;
+}
+
 /** @type {(ms: number) => string} */
 export const duration = (ms) => (ms < 999.5 ? `${rounded(ms)} ms` : `${rounded(ms / 1000)} s`);
 
@@ -16,6 +22,12 @@ export const duration = (ms) => (ms < 999.5 ? `${rounded(ms)} ms` : `${rounded(m
 export function bytes(size) {
   const power = Math.min(3, Math.floor(Math.log10(Math.max(1, size)) / 3));
   return `${number(Number((size / 1000 ** power).toPrecision(3)))} ${["B", "kB", "MB", "GB"][power]}`;
+}
+
+/** @type {(size: number) => string} In the units of quotas. */
+export function binaryBytes(size) {
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, size)) / 10));
+  return `${number(Number((size / 1024 ** power).toPrecision(3)))} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
 }
 
 /** @type {(text: string, length: number) => string} */

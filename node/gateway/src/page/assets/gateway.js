@@ -38,6 +38,7 @@ import { askForToken, renewToken, token } from "./token.js";
 export const READ_MIB_MAX = 8;
 /** Of a response that may have geometries: some 300,000 points with their IRIs, or one of the longest literals. */
 export const GEOMETRY_MIB_MAX = 64;
+const REPORT_MIB_MAX = 64;
 
 /** Without this parameter, the endpoint of another database than `default` has Fuseki's meaning. */
 const dialect = "beam";
@@ -45,9 +46,10 @@ const QUERY = "application/sparql-query";
 const UPDATE = "application/sparql-update";
 const PARSED_FORMATS = "application/sparql-results+json, application/n-triples";
 const REPORT = { Prefer: "return=representation", Accept: "application/json, application/problem+json" };
+const MAY_BE_DONE = " The change may have been made.";
 
-/** The paths that are about the caller or the cluster. All others are those of the page's database. */
-const OF_CLUSTER = /^(api\/(info|status|activity|queries|datacenters)\b|db\/\$\/)/;
+/** The paths that are about the caller or the cluster, or name their database. All others are those of the page's database. */
+const OF_CLUSTER = /^(api\/(info|status|activity|queries|datacenters|databases|copy)\b|db\/)/;
 
 /** The version of this page's last write. A read of the recent version is at least as new, so it shows that write. */
 let written = "";
@@ -123,13 +125,12 @@ export async function emptiedBy(text, signal) {
 
 /**
  * Without a graph, facts go where the files say, and only the default graph can be replaced.
- * @param {File[]} files
- * @param {{graph?: string, replaces: boolean, onProgress: (sent: number, total: number) => void, signal: AbortSignal}} options
+ * @param {File[]} files none if the option `source-url` names the source
+ * @param {{graph?: string, replaces: boolean, options: string[][], onProgress: (sent: number, total: number) => void, signal: AbortSignal}} options
  * @returns {Promise<{version: string, facts: number, ignored_keys?: string[]}>}
  */
 export async function upload(files, { graph, replaces, options, onProgress, signal }) {
-  const body = new FormData();
-  for (const file of files) body.append("file", file);
+  const body = files.length > 0 ? formOf(files) : undefined;
   const target = graph || replaces ? graphAddress(graph) : "store?dataset";
   const path = options.length > 0 ? `${target}&${new URLSearchParams(options)}` : target;
   const doubt = " If all of the upload was sent, it may have committed.";
@@ -174,16 +175,55 @@ export async function checkSyntax(text, isUpdate, signal) {
   await send("api/check", { method: "POST", headers, body: text, signal });
 }
 
-/** @type {(shapes: File[], signal: AbortSignal) => Promise<{text: string, isTruncated: boolean}>} The report. */
-export async function validate(shapes, signal) {
-  const body = new FormData();
-  for (const file of shapes) body.append("file", file);
-  return readCapped(await send("shacl", { method: "POST", headers: { Accept: "application/n-triples" }, body, signal }));
+/** @type {(shapes: File[], options: object, signal: AbortSignal) => Promise<{text: string, isTruncated: boolean}>} The report. */
+export async function validate(shapes, options, signal) {
+  const request = { method: "POST", headers: { Accept: "application/n-triples" }, body: formOf(shapes), signal };
+  return readCapped(await send(address("shacl", options), request), REPORT_MIB_MAX);
 }
 
-/** Makes all graphs together the default graph, for all clients. */
-export async function enableUnionDefaultGraph() {
-  await outcomeOf(await send("api/settings?union-default-graph=true", { method: "POST" }));
+/** @type {(setting: string, value: string, database?: string) => Promise<object>} By the keys of `beam config`. */
+export function setSetting(setting, value, database = undefined) {
+  return administer("POST", database ? pathIn(database, "api/settings") : "api/settings", { setting, value });
+}
+
+/** @param {string} setting */
+export function unsetSetting(setting) {
+  return administer("DELETE", "api/settings", { setting });
+}
+
+/** @type {(url: string, file: File) => Promise<object>} */
+export function setContext(url, file) {
+  return administer("POST", "api/settings", { setting: `context.${url}` }, file);
+}
+
+/** @param {{kind: string, predicate: string, analyzer?: string}} index */
+export function addIndex(index) {
+  return administer("POST", "api/indexes", index);
+}
+
+/** @param {{kind: string, predicate: string}} index */
+export function dropIndex(index) {
+  return administer("DELETE", "api/indexes", index);
+}
+
+/** @type {(name: string, signal: AbortSignal) => Promise<{bytes: number, quota_bytes: number | null, quota: string | null, title: string | null}>} */
+export function databaseSize(name, signal) {
+  return get(pathIn(name, "api/size"), signal);
+}
+
+/** @param {string} name */
+export async function createDatabase(name) {
+  await send(address("db/$/datasets", { dbName: name, "language-tags": "lower" }), { method: "POST", doubt: MAY_BE_DONE });
+}
+
+/** @param {string} name */
+export async function dropDatabase(name) {
+  await send(`db/$/datasets/${encodeURIComponent(name)}`, { method: "DELETE", doubt: MAY_BE_DONE });
+}
+
+/** @type {(from: string, to: string, at?: string) => Promise<object>} The target must be new. */
+export function copyDatabase(from, to, at) {
+  return administer("POST", "api/copy", { from, to, at });
 }
 
 /** @param {string} id */
@@ -194,6 +234,20 @@ export async function cancelQuery(id) {
 /** @type {(datacenter: string, action: "stop" | "start") => Promise<void>} */
 export async function control(datacenter, action) {
   await send(`api/datacenters/${encodeURIComponent(datacenter)}/${action}`, { method: "POST" });
+}
+
+async function administer(method, path, parameters, body = undefined) {
+  return outcomeOf(await send(address(path, parameters), { method, body, doubt: MAY_BE_DONE }));
+}
+
+function pathIn(database, path) {
+  return `db/${encodeURIComponent(database)}/${path}`;
+}
+
+function formOf(files) {
+  const form = new FormData();
+  for (const file of files) form.append("file", file);
+  return form;
 }
 
 function graphAddress(iri) {

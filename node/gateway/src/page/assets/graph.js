@@ -6,7 +6,7 @@ import { loadLabelsOf } from "./labels.js";
 import { FORK_FONT_PX, NODE_FONT_PX, ROW, layOut } from "./layout.js";
 import { neighbours } from "./neighbours.js";
 import { Network } from "./network.js";
-import { termLink } from "./routes.js";
+import { queryLink, termLink } from "./routes.js";
 import { displayName } from "./terms.js";
 
 const ROOTS_MAX = 100;
@@ -135,12 +135,15 @@ function vertexView(node, crossings, expand) {
   );
 }
 
-function moreView({ more, text, x, y, width, side }, showMore) {
+/** Once all that was read is drawn, it leads to a query for the rest. */
+function moreView({ more, hidden, text, x, y, width, side }, showMore) {
   const place = { class: "more", x: x + (side * width) / 2, y, "font-size": NODE_FONT_PX };
+  if (hidden === 0) return svg("a", { href: queryLink(more.unread.query, "latest", true) }, svg("text", place, text));
   return svg("text", { ...place, ...asButton(`Show ${text}`, () => showMore(more)) }, text);
 }
 
-function asButton(name, action) {
+/** @type {(name: string, action: () => void) => object} The attributes that make a shape a button. */
+export function asButton(name, action) {
   const onkeydown = (event) => {
     if (event.key !== "Enter" && event.key !== " ") return;
     event.preventDefault();

@@ -78,7 +78,7 @@ const SIGNS = {
 };
 
 /** The name of the hierarchy in which a resource with these facts is, if there is one. */
-export function hierarchyWith({ outgoing, incoming }) {
+export function hierarchyWith({ outgoing: { rows: outgoing }, incoming: { rows: incoming } }) {
   const classes = outgoing.filter(({ predicate }) => predicate.value === TYPE).map(({ other }) => other.value);
   const signs = new Set([...classes, ...[...outgoing, ...incoming].map(({ predicate }) => predicate.value)]);
   return Object.keys(SIGNS).find((name) => SIGNS[name].some((sign) => signs.has(sign)));

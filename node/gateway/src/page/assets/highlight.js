@@ -1,39 +1,44 @@
-// The coloured copy of the editor's text: one element for each line.
+// The colours and the indentation of SPARQL in the editor, from the tokens of `lexer.js`.
 
-import { html } from "./dom.js";
+import { Decoration, EditorState, ViewPlugin, indentOnInput, indentService } from "./codemirror.js";
+import { INDENT, depthAfter } from "./formatter.js";
 import { tokens } from "./lexer.js";
 
-/**
- * @param {string} source
- * @param {number | null} errorOffset the first visible token from there on is marked, or else the last one
- * @returns {HTMLElement[]}
- */
-export function highlight(source, errorOffset) {
-  const all = [...tokens(source)];
-  const visible = all.filter(({ kind }) => kind !== "space" && kind !== "comment");
-  const wrong = errorOffset === null ? null : (visible.find(({ end }) => end > errorOffset) ?? visible.at(-1));
-  const lines = [[]];
-  for (const token of all) {
-    token.text.split("\n").forEach((text, i) => {
-      if (i > 0) lines.push([]);
-      if (text) lines.at(-1).push(html(token === wrong ? "mark" : "span", { class: token.kind }, text));
-    });
+/** A longer text is edited without colours, completion and checks, which would delay each key. */
+const ASSISTED_CHARACTERS_MAX = 30_000;
+const KINDS = ["comment", "iri", "string", "variable", "name", "number", "keyword"];
+const MARKS = new Map(KINDS.map((kind) => [kind, Decoration.mark({ class: kind })]));
+
+/** @type {(state: EditorState) => boolean} */
+export const isAssisted = (state) => state.doc.length <= ASSISTED_CHARACTERS_MAX;
+
+class Colours {
+  constructor({ state }) {
+    this.marks = marksOf(state);
   }
-  return lines.map((line) => html("div", { class: "line" }, line));
+
+  update({ docChanged, state }) {
+    if (docChanged) this.marks = marksOf(state);
+  }
 }
 
-/** @type {(copy: Element, before: string) => DOMRect} Where on the screen the text `before` ends. */
-export function placeAfter(copy, before) {
-  const lines = before.split("\n");
-  const line = copy.children[lines.length - 1];
-  let column = lines.at(-1).length;
-  for (const token of line.children) {
-    if (column <= token.textContent.length) {
-      const range = new Range();
-      range.setStart(token.firstChild, column);
-      return range.getBoundingClientRect();
-    }
-    column -= token.textContent.length;
-  }
-  return line.getBoundingClientRect();
+function marksOf(state) {
+  const coloured = isAssisted(state) ? [...tokens(state.doc.toString())].filter(({ kind }) => MARKS.has(kind)) : [];
+  return Decoration.set(coloured.map(({ kind, start, end }) => MARKS.get(kind).range(start, end)));
 }
+
+function indentation(context, position) {
+  if (!isAssisted(context.state)) return undefined;
+  const closes = /^\s*\}/.test(context.textAfterPos(position));
+  const before = context.state.sliceDoc(0, position);
+  return INDENT.length * (closes ? depthAfter(`${before}}`) : depthAfter(before));
+}
+
+const LANGUAGE = { commentTokens: { line: "#" }, indentOnInput: /^\s*\}$/, closeBrackets: { brackets: ["(", "[", "{"] } };
+
+export const sparql = [
+  ViewPlugin.fromClass(Colours, { decorations: ({ marks }) => marks }),
+  indentService.of(indentation),
+  indentOnInput(),
+  EditorState.languageData.of(() => [LANGUAGE]),
+];

@@ -4,7 +4,7 @@ import { databaseOption } from "./address.js";
 import { info, readSettings, settings } from "./database.js";
 import { fill, html } from "./dom.js";
 import { count } from "./format.js";
-import { enableUnionDefaultGraph, get, query } from "./gateway.js";
+import { get, query, setSetting } from "./gateway.js";
 import { significantTokens } from "./lexer.js";
 import { sleep } from "./poll.js";
 import { problemView } from "./problem.js";
@@ -34,7 +34,7 @@ export async function emptyHint({ text, union }, result, runAgain, signal) {
   const size = `${where.exact ? "" : "At least "}${facts} in ${count(where.graphs, "named graph")}`;
   const makeDefault = async () => {
     try {
-      await enableUnionDefaultGraph();
+      await setSetting("union-default-graph", "true");
       await readSettings();
       runAgain(null);
     } catch (error) {

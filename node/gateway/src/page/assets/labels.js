@@ -54,15 +54,15 @@ export function loadLabelsOf(terms) {
 }
 
 /**
- * A pattern that binds `?resource`, `?property` and `?label`.
+ * A pattern that binds a resource, `?property` and `?label`.
  * @param {string[]} properties
  * @param {string} bindings begin each branch of the pattern
  */
-export function labelPattern(properties, bindings = "") {
+export function labelPattern(properties, bindings = "", resource = "?resource") {
   const isIndirect = (property) => property.startsWith(SKOS_XL) && property !== LITERAL_FORM;
   const values = (list) => `${bindings} VALUES ?property { ${list.map(iriRef).join(" ")} }`;
-  const direct = `${values(properties.filter((property) => !isIndirect(property)))} ?resource ?property ?label`;
-  const indirect = `${values(properties.filter(isIndirect))} ?resource ?property [ <${LITERAL_FORM}> ?label ]`;
+  const direct = `${values(properties.filter((property) => !isIndirect(property)))} ${resource} ?property ?label`;
+  const indirect = `${values(properties.filter(isIndirect))} ${resource} ?property [ <${LITERAL_FORM}> ?label ]`;
   return `{ ${direct} } UNION { ${indirect} }`;
 }
 

@@ -5,13 +5,13 @@
 //   child ─┴─ link ─ ROOT ─ link ─┼─ child ─ link ─ child
 //                                 └─ 12 more
 
-import { clip } from "./format.js";
+import { clip, number } from "./format.js";
 import { displayName } from "./terms.js";
 
 /**
  * `x` is the edge towards the root, and `side` is 1 on the right and -1 on the left. `end` is the far edge of the column.
  * @typedef {{text: string, width: number, x: number, y: number, end: number, side: number}} Box
- * @typedef {Box & {vertex?: import("./network.js").Vertex, more?: import("./network.js").Branch}} Node
+ * @typedef {Box & {vertex?: import("./network.js").Vertex, more?: import("./network.js").Branch, hidden?: number}} Node
  * @typedef {Box & {branch: import("./network.js").Branch, parent: Node, children: Node[]}} Fork
  */
 
@@ -73,15 +73,17 @@ function forkOf(branch, parent, firstLimit) {
   const kept = new Set(named.toSorted((a, b) => b.vertex.branches.size - a.vertex.branches.size).slice(0, limit));
   const shown = named.filter((child) => kept.has(child));
   const children = shown.map(({ vertex }) => nodeOf(vertex));
-  if (shown.length < named.length) {
-    const text = `${named.length - shown.length} more`;
-    children.push({ more: branch, text, width: measure(text, NODE_FONT_PX) + NODE_PADDING / 2, forks: [] });
+  const [hidden, unread = 0] = [named.length - shown.length, branch.unread?.count];
+  if (hidden + unread > 0) {
+    const text = unread === Infinity ? `${number(hidden)}+ more` : `${number(hidden + unread)} more`;
+    children.push({ more: branch, hidden, text, width: measure(text, NODE_FONT_PX) + NODE_PADDING / 2, forks: [] });
   }
   const text = clip(branch.labels.map(displayName).join(", "), FORK_CHARACTERS_MAX);
   return { branch, parent, children, text, width: measure(text, FORK_FONT_PX) + 8 };
 }
 
-function measure(text, px) {
+/** @type {(text: string, px: number) => number} The width of a text in a picture. */
+export function measure(text, px) {
   ruler.font = `${px}px system-ui, sans-serif`;
   return Math.ceil(ruler.measureText(text).width);
 }

@@ -10,7 +10,7 @@ const OTHERS = `SELECT CONSTRUCT DESCRIBE ASK WHERE DISTINCT REDUCED FROM NAMED 
   ABS CEIL FLOOR ROUND CONCAT SUBSTR STRLEN REPLACE UCASE LCASE ENCODE_FOR_URI CONTAINS STRSTARTS STRENDS STRBEFORE
   STRAFTER YEAR MONTH DAY HOURS MINUTES SECONDS TIMEZONE TZ NOW UUID STRUUID MD5 SHA1 SHA256 SHA384 SHA512 COALESCE
   IF STRLANG STRLANGDIR STRDT SAMETERM ISIRI ISURI ISBLANK ISLITERAL ISNUMERIC ISTRIPLE HASLANG HASLANGDIR REGEX
-  TRIPLE SUBJECT PREDICATE OBJECT`.split(/\s+/);
+  TRIPLE SUBJECT PREDICATE OBJECT SERVICE LATERAL`.split(/\s+/);
 export const KEYWORDS = new Set([...PROLOGUE, ...OTHERS, ...UPDATES]);
 
 /** The first rule that matches wins. */
@@ -19,9 +19,9 @@ const RULES = Object.entries({
   comment: /#.*/y,
   iri: /<[^\s<>"{}|^`]*>/y,
   string: /("""|''')(?:\\[^]|[^\\])*?(?:\1|\\?$)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|@[a-z][\w-]*/iy,
-  variable: /\?#\d+|[?$][\p{L}\p{N}_]*/uy,
-  name: /(?:[\p{L}_][\p{L}\p{N}_.-]*)?:(?:\.*(?:[\p{L}\p{N}_:%-]|\\.))*/uy,
-  number: /\d*\.?\d+(?:e[+-]?\d+)?|(?:true|false)\b/iy,
+  variable: /\?#\d+|[?$][\w\P{ASCII}]*/uy,
+  name: /(?:[\p{L}_][\w.\-\P{ASCII}]*)?:(?:\.*(?:[\w:%\-\P{ASCII}]|\\.))*/uy,
+  number: /\d+\.\d*e[+-]?\d+|\d*\.?\d+(?:e[+-]?\d+)?|(?:true|false)\b/iy,
   word: /[\p{L}_][\p{L}\p{N}_]*/uy,
   punctuation: /[^]/uy,
 });

@@ -1,9 +1,10 @@
 // The way in: asks the gateway who it is, then shows the page that the URL's fragment names.
 //
-// Each page is a `*-page.js`. Only `gateway.js` and `login.js` send requests, and only `dom.js` makes elements. No string
+// Each page is a `*-page.js`. Only `gateway.js` and `login.js` send requests, and only `dom.js` and CodeMirror make elements. No string
 // is ever parsed as markup, so data, queries and errors stay text. `syntax.js` does the same for texts that go into SPARQL.
 
 import { database, databaseOption, databasePath } from "./address.js";
+import { adminPage } from "./admin-page.js";
 import { browsePage } from "./browse-page.js";
 import { clusterPage } from "./cluster-page.js";
 import { dataPage } from "./data-page.js";
@@ -55,6 +56,7 @@ async function startPages() {
     history: historyPage(),
     running: runningPage(),
     cluster: clusterPage(),
+    admin: adminPage(),
   };
   addEventListener("hashchange", () => show(pages));
   changes.addEventListener("data", offerLanguages);
@@ -85,6 +87,7 @@ function drawCaller() {
   byId("begin-sign-in").hidden = !info.anonymous;
   byId("begin-sign-in").addEventListener("click", signIn);
   for (const element of document.querySelectorAll(".for-signed-in")) element.hidden = info.anonymous;
+  byId("to-admin").hidden = !info.configures;
 }
 
 /** @param {Record<string, Page>} pages */

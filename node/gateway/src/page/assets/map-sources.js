@@ -1,5 +1,6 @@
 // The two maps of the page: that of a result, and that of a resource.
 
+import { LATITUDES, LONGITUDES, TO_PLACE, withPoints } from "./coordinates.js";
 import { fill, html } from "./dom.js";
 import { count } from "./format.js";
 import { GEOMETRY_MIB_MAX, query } from "./gateway.js";
@@ -28,7 +29,7 @@ const SEARCH_TIMEOUT_S = 2;
 export function resultMap({ text, at, union, infer }, result, isTruncated, signal) {
   const prefixes = knownPrefixes(text);
   const replaced = new AbortController();
-  const map = mapView(result, prefixes, AbortSignal.any([signal, replaced.signal]));
+  const map = mapView(withPoints(result, text), prefixes, AbortSignal.any([signal, replaced.signal]));
   if (!isTruncated) return map;
 
   async function readMore() {
@@ -42,7 +43,7 @@ export function resultMap({ text, at, union, infer }, result, isTruncated, signa
       fill(
         view,
         html("p", { class: answer.isTruncated ? "notice" : "notice good", role: "status" }, note),
-        mapView(longer, prefixes, signal),
+        mapView(withPoints(longer, text), prefixes, signal),
       );
     } catch (error) {
       more.disabled = false;
@@ -75,25 +76,27 @@ function partial({ rows, kind }) {
 }
 
 /**
- * The map of a resource's own geometry literals and those of its geometries, with its query. Null if there are none.
+ * The map of a resource's own geometry literals and coordinates, and of those of its geometries and places, with its query. Null if there are none.
  * @param {import("./terms.js").Term} resource
- * @param {import("./result.js").Row[]} outgoing its properties
+ * @param {import("./neighbours.js").Facts} outgoing its properties
  * @param {AbortSignal} signal
  * @returns {Promise<{query: string, view: any} | null>}
  */
 export async function resourceMap(resource, outgoing, signal) {
-  const isSpatial = ({ predicate, other }) => isGeometry(other) || TO_GEOMETRY.includes(predicate.value);
-  const isKnown = outgoing.some(isSpatial);
-  if (!isKnown && outgoing.length <= FACTS_MAX) return null;
+  const isSpatial = ({ predicate, other }) =>
+    isGeometry(other) || [...TO_GEOMETRY, ...TO_PLACE, ...LATITUDES].includes(predicate.value);
+  const isKnown = outgoing.rows.some(isSpatial);
+  if (!isKnown && !outgoing.isCut) return null;
 
   const { binding, name } = subjectOf(resource);
   const text = `SELECT DISTINCT ?geometry ?property ?literal
 WHERE {
   { ${binding}${name} ?property ?literal }
   UNION
-  { ${binding}${name} ${TO_GEOMETRY.map(iriRef).join("|")} ?geometry .
+  { ${binding}${name} ${[...TO_GEOMETRY, ...TO_PLACE].map(iriRef).join("|")} ?geometry .
     ?geometry ?property ?literal }
-  FILTER (DATATYPE(?literal) IN (${[...FORMATS.keys()].map(iriRef).join(", ")}))
+  FILTER (DATATYPE(?literal) IN (${[...FORMATS.keys()].map(iriRef).join(", ")})
+    || ?property IN (${[...LATITUDES, ...LONGITUDES].map(iriRef).join(", ")}))
 }`;
   const options = { signal, mibMax: GEOMETRY_MIB_MAX, timeoutS: isKnown ? undefined : SEARCH_TIMEOUT_S };
   const answer = await read(`${text}\nLIMIT ${FACTS_MAX + 1}`, options).catch((error) => {
@@ -107,5 +110,5 @@ WHERE {
   const hasMore = answer.isTruncated || rows.length > FACTS_MAX;
   const notice =
     hasMore && html("p", { class: "notice" }, `The map has only the first ${count(shown.length, "literal")}.`);
-  return { query: text, view: [notice, mapView({ columns, rows: shown }, knownPrefixes(), signal)] };
+  return { query: text, view: [notice, mapView(withPoints({ columns, rows: shown }), knownPrefixes(), signal)] };
 }

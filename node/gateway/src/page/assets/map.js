@@ -14,7 +14,7 @@ import { MapThread } from "./map-thread.js";
 import { EARTH, OFF_EARTH } from "./parts.js";
 
 const NONE =
-  "There are no geometries to draw. The map shows literals of the types geo:wktLiteral and geo:geoJSONLiteral.";
+  "There are no geometries to draw. The map shows GeoSPARQL's literals of WKT and GeoJSON, and pairs of columns such as ?lat ?long.";
 const KEYS =
   "Arrow keys move the map, + and - zoom, 0 fits it to the data, and Enter selects what is nearest to its centre.";
 const THINNED = " Lines are simplified at this scale: zoom in for their details.";

@@ -5,14 +5,15 @@ import { termKey } from "./terms.js";
 
 /**
  * @typedef {import("./terms.js").Term} Term
- * @typedef {{from: Term, label?: Term, to?: Term}} Link Without `to`, a vertex alone.
+ * @typedef {{count: number, query: string}} Unread The further links of a resource with one label. Infinity is an unknown number.
+ * @typedef {{from: Term, label?: Term, to?: Term, unread?: Unread}} Link Without `to`, a vertex alone.
  * @typedef {{term: Term, edges: Edge[], branches: Map<string, Branch>, isPlaced: boolean, isExpanded: boolean}} Vertex
  * @typedef {{from: Vertex, to: Vertex, links: Link[], isInTree: boolean}} Edge All links between two vertices.
- * @typedef {{labels: Term[], isOutgoing: boolean, children: Vertex[], limit?: number}} Branch Children with equal links.
+ * @typedef {{labels: Term[], isOutgoing: boolean, children: Vertex[], limit?: number, unread?: Unread}} Branch Children with equal links.
  */
 
 /** Of one result or one expansion. */
-const NEW_VERTICES_MAX = 1000;
+const NEW_VERTICES_MAX = 2600;
 
 export class Network {
   /** @type {Map<string, Vertex>} */
@@ -29,7 +30,11 @@ export class Network {
     const outgoing = ({ term, edges }) => edges.filter(({ links }) => links.some(({ from }) => from === term)).length;
     const unplaced = [...this.vertices.values()].filter(({ isPlaced }) => !isPlaced);
     const sizes = new Map(unplaced.map((vertex) => [vertex, outgoing(vertex)]));
-    if (centre) this.#grow(this.#vertex(termKey(centre), centre));
+    if (centre) {
+      const vertex = this.#vertex(termKey(centre), centre);
+      this.#grow(vertex);
+      noteUnread(vertex, links);
+    }
     for (const vertex of unplaced.sort((a, b) => sizes.get(b) - sizes.get(a))) {
       if (!vertex.isPlaced) this.#grow(vertex);
     }
@@ -76,6 +81,17 @@ export class Network {
         queue.push(child);
       }
     }
+  }
+}
+
+/** The links that were not read count for the branch that has their label, and the fewest others. */
+function noteUnread({ term, branches }, links) {
+  const fewestLabelsFirst = [...branches.values()].sort((a, b) => a.labels.length - b.labels.length);
+  for (const [{ from, label, unread }] of Map.groupBy(links, ({ unread }) => unread).values()) {
+    const isOutgoing = termKey(from) === termKey(term);
+    const hasLabel = (branch) => branch.isOutgoing === isOutgoing && branch.labels.some(({ value }) => value === label.value);
+    const branch = unread && fewestLabelsFirst.find(hasLabel);
+    if (branch) branch.unread = unread;
   }
 }
 

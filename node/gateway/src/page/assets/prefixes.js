@@ -49,6 +49,20 @@ export function missingDeclarations(source) {
     .join("");
 }
 
+/**
+ * The first name whose well-known prefix has another meaning in this database, unless the data has that name.
+ * @type {(source: string, isInData: (iri: string) => boolean) => {token: object, prefix: string, namespace: string, usual: string} | undefined}
+ */
+export function surprisingName(source, isInData) {
+  const known = knownPrefixes(source);
+  for (const token of significantTokens(source).filter(({ kind }) => kind === "name")) {
+    const [, prefix, local] = /^([^:]*):(.*)$/.exec(token.text);
+    const [namespace, usual] = [known.get(prefix), standard.get(prefix)];
+    const isRedefined = usual && namespace !== usual && namespace === stored.get(prefix);
+    if (isRedefined && local && !isInData(namespace + local)) return { token, prefix, namespace, usual };
+  }
+}
+
 /** @type {(name: string, namespace: string) => string} */
 export function declaration(name, namespace) {
   return `PREFIX ${name}: <${namespace}>\n`;

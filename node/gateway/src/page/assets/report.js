@@ -1,8 +1,6 @@
-// Reports of SHACL validations: of chosen files, and of writes that the shapes have refused.
+// The results in a report of SHACL: of a validation, or of a write that the shapes have refused.
 
-import { fill, html } from "./dom.js";
-import { count } from "./format.js";
-import { validate } from "./gateway.js";
+import { html } from "./dom.js";
 import { parseTriples } from "./ntriples.js";
 import { knownPrefixes } from "./prefixes.js";
 import { problemView } from "./problem.js";
@@ -24,23 +22,8 @@ export function refusalView(error) {
   return html("div", {}, problemView({ name: "Refused by the shapes", message }), resultsView(resultsOf(error.report)));
 }
 
-/** @type {(place: HTMLElement, files: File[], signal: AbortSignal) => Promise<void>} */
-export async function showValidation(place, files, signal) {
-  fill(place, html("p", { class: "muted" }, "Validating…"));
-  try {
-    const { text, isTruncated } = await validate(files, signal);
-    const rows = resultsOf(isTruncated ? text.slice(0, text.lastIndexOf("\n")) : text);
-    const results = rows.filter((row) => !row.isDetail);
-    const found = `does not conform: ${isTruncated ? "more than " : ""}${count(results.length, "result")}`;
-    const verdict = `The data ${rows.length > 0 || isTruncated ? found : "conforms"}.`;
-    fill(place, html("p", { class: "notice" }, verdict), resultsView(rows));
-  } catch (error) {
-    fill(place, !signal.aborted && problemView(error));
-  }
-}
-
 /** The details of a result follow it, and their problems begin with an arrow for each level. */
-function resultsOf(report) {
+export function resultsOf(report) {
   const results = new Map();
   const parents = new Map();
   for (const { subject, predicate, object } of parseTriples(report)) {
@@ -56,7 +39,8 @@ function resultsOf(report) {
   return [...results].map(([node, row]) => (parents.has(node) ? asDetail(node, row) : row));
 }
 
-function resultsView(rows) {
+/** @param {import("./result.js").Row[]} rows */
+export function resultsView(rows) {
   const result = { kind: "row", columns: [...COLUMNS.values()], rows };
   return rows.length > 0 && html("div", { class: "card" }, tableView(result, knownPrefixes(`PREFIX sh: <${SH}>`)));
 }

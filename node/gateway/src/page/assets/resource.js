@@ -2,23 +2,25 @@
 
 import { isBlank } from "./blank-nodes.js";
 import { useView, valueView } from "./blank-view.js";
+import { classView } from "./class-view.js";
 import { copy } from "./clipboard.js";
 import { info } from "./database.js";
 import { html } from "./dom.js";
 import { downloadGraph } from "./download.js";
 import { factsView } from "./facts.js";
+import { number } from "./format.js";
 import { graphView } from "./graph.js";
 import { hierarchyWith } from "./hierarchy.js";
 import { loadLabelsOf } from "./labels.js";
 import { resourceMap } from "./map-sources.js";
-import { FACTS_MAX, factsPattern, neighbours } from "./neighbours.js";
+import { factsPattern, neighbours, unreadValues } from "./neighbours.js";
 import { knownPrefixes, prefixedName } from "./prefixes.js";
 import { problemView } from "./problem.js";
 import { select } from "./result.js";
 import { historyLink, queryLink, termLink, treeLink } from "./routes.js";
 import { iriRef } from "./syntax.js";
 import { tableView } from "./table.js";
-import { displayName, nameView } from "./terms.js";
+import { displayName, nameView, termKey } from "./terms.js";
 
 /** @typedef {import("./terms.js").Term} Term */
 
@@ -29,7 +31,8 @@ export async function resourceView(resource, signal) {
   const [around, [asPredicate, asGraph]] = await Promise.all([read(resource, signal), usesOf(resource, signal)]);
   const kind = !isBlank(resource) && hierarchyWith(around);
   const inTree = kind && html("a", { href: treeLink({ of: kind, iri: resource.value }) }, "Show in the tree");
-  const header = headerView("h1", resource, around, inTree);
+  const asClass = classView(resource, around.incoming, signal);
+  const header = headerView("h1", resource, around, [asClass?.size, inTree]);
   const sections = sectionsOf(resource, around);
   if (sections.length === 0 && !asPredicate && !asGraph) {
     return [header, html("p", { class: "empty" }, "No fact mentions this resource.")];
@@ -38,7 +41,7 @@ export async function resourceView(resource, signal) {
   const map = await mapSection(resource, around, signal);
   const pictures = (map || graph) && html("div", { class: "stack" }, map, graph);
   const columns = html("div", { class: "columns" }, html("div", { class: "stack" }, sections), pictures);
-  return [header, sections.length > 0 && columns, asPredicate, asGraph];
+  return [header, asClass?.cards, sections.length > 0 && columns, asPredicate, asGraph];
 }
 
 /** @type {typeof resourceView} Only its facts, with a link to the rest. */
@@ -50,7 +53,7 @@ export async function briefView(resource, signal) {
 
 async function read(resource, signal) {
   const around = await neighbours(resource, signal);
-  const rows = [...around.outgoing, ...around.incoming];
+  const rows = [...around.outgoing.rows, ...around.incoming.rows];
   await loadLabelsOf([resource, ...rows.flatMap(({ predicate, other, graph }) => [predicate, other, graph])]);
   const isOneGraph = new Set(rows.map(({ graph }) => graph?.value)).size === 1;
   return { ...around, isOneGraph, onlyGraph: isOneGraph && rows[0].graph };
@@ -61,7 +64,7 @@ function headerView(heading, resource, { outgoing, onlyGraph }, link) {
   const graph = onlyGraph && html("span", {}, "in the graph ", nameView(onlyGraph, prefixes));
   const names = isBlank(resource)
     ? html("code", {}, `_:${resource.value}`)
-    : iriDetails(resource.value, outgoing[0]?.graph, prefixes);
+    : iriDetails(resource.value, outgoing.rows[0]?.graph, prefixes);
   const title = html(heading, {}, html("bdi", {}, isBlank(resource) ? "Blank node" : displayName(resource)));
   return html("header", {}, title, html("p", { class: "muted heading" }, names, link, graph));
 }
@@ -83,17 +86,27 @@ function sectionsOf(resource, around) {
   const prefixes = knownPrefixes();
   const graphTag = ({ graph }) => graph && html("small", { class: "tag" }, "in ", nameView(graph, prefixes));
   const facts = (title, direction, view) => {
-    const rows = around[direction];
+    const { rows } = around[direction];
     if (rows.length === 0) return null;
     const tagged = (same) => [view(same[0].other), !around.isOneGraph && same.map(graphTag)];
     const query = `SELECT ?predicate ?other\nWHERE {\n  ${factsPattern(resource, direction)}\n}`;
-    return section(capped(title, rows, FACTS_MAX), query, factsView(rows.slice(0, FACTS_MAX), prefixes, tagged));
+    const body = factsView(rows, prefixes, tagged, unreadValues(resource, direction, around[direction]));
+    return section(title + cutNote(around[direction]), query, body);
   };
   const own = isBlank(resource) ? [resource.value] : [];
   return [
     facts("Properties", "outgoing", (object) => valueView(object, prefixes, own)),
     facts("Referenced by", "incoming", (subject) => useView(subject, prefixes)),
   ].filter(Boolean);
+}
+
+/** @param {import("./neighbours.js").Facts} facts */
+function cutNote({ rows, isCut, counts }) {
+  if (!isCut) return "";
+  if (!counts) return ` (the first ${number(rows.length)})`;
+  const all = [...counts.values()].reduce((sum, count) => sum + count);
+  const read = new Set(rows.map(({ predicate, other }) => predicate.value + termKey(other))).size;
+  return read < all ? ` (${number(read)} of ${number(all)})` : "";
 }
 
 /** If the geometries cannot be read, the rest of the page is still shown. */

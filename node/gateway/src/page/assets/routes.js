@@ -1,6 +1,6 @@
 // The URLs of the pages. They are fragments, which browsers do not send, so no server logs a shared query.
 
-const ROUTE = /^#\/(data|tree|query|browse|history|running|cluster)(?:\?(.*))?$/;
+const ROUTE = /^#\/(data|tree|query|browse|history|running|cluster|admin)(?:\?(.*))?$/;
 
 /** @returns {{page: string, parameters: URLSearchParams}} */
 export function currentRoute() {
@@ -18,6 +18,11 @@ export function queryLink(text, at = "latest", union = undefined, infer = undefi
   if (union !== undefined) parameters.set("union", union);
   if (infer !== undefined) parameters.set("infer", infer);
   return `#/query?${parameters}`;
+}
+
+/** @param {string} iri of a query that is saved in the database */
+export function savedLink(iri) {
+  return `#/query?${new URLSearchParams({ saved: iri })}`;
 }
 
 /** What a position begins with if it has a greatest age, as in `not older than 200ms`. */

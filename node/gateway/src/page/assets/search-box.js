@@ -30,7 +30,7 @@ export function startSearchBox() {
     if (text) open(iri ? resourceLink(iri) : searchLink(text));
   });
   addEventListener("keydown", (event) => {
-    if (event.key !== "/" || event.target.matches("input, textarea, select")) return;
+    if (event.key !== "/" || event.target.matches("input, textarea, select, [contenteditable]")) return;
     event.preventDefault();
     input.select();
   });

@@ -1,82 +1,88 @@
-// The list of completions below the caret.
+// The list of completions below the caret. No key waits for it: the completions of the data join the list when they arrive.
 
-import { assign, byId, fill, html } from "./dom.js";
+import {
+  Prec,
+  acceptCompletion,
+  autocompletion,
+  keymap,
+  pickedCompletion,
+  selectedCompletionIndex,
+  startCompletion,
+} from "./codemirror.js";
+import { asksTheData, fittingCompletions, knownCompletions, resourceCompletions, wordAt } from "./completion.js";
+import { html } from "./dom.js";
+import { isAssisted } from "./highlight.js";
+import { sleep } from "./poll.js";
 
-/** @typedef {import("./completion.js").Completion} Completion */
+/** Each search for resources scans all labels, so it waits for a pause in typing. */
+const RESOURCES_DELAY_MS = 150;
 
-export class Suggestions {
-  #list = byId("suggestions");
-  /** @type {Completion[]} */
-  #completions = [];
-  #selected = 0;
-  #input;
-  #accept;
+/** @param {() => {union?: boolean, infer?: boolean}} options those of the query */
+export function suggestions(options) {
+  /** The text for which the user has closed the list. */
+  let dismissed = null;
 
-  /**
-   * @param {HTMLElement} input
-   * @param {(completion: Completion) => void} accept
-   */
-  constructor(input, accept) {
-    this.#input = input;
-    this.#accept = accept;
-    // The focus stays in the editor.
-    this.#list.addEventListener("mousedown", (event) => event.preventDefault());
-    for (const type of ["blur", "pointerdown"]) input.addEventListener(type, () => this.close());
+  async function fromData(context) {
+    const word = wordOf(context);
+    if (!word) return null;
+    if (!asksTheData(word)) return listOf(word, await resources(word, context));
+
+    const { completions, better } = await fittingCompletions(word, options());
+    const { view, state } = context;
+    better?.then(() => {
+      const isSame = view.state.doc === state.doc && view.state.selection.eq(state.selection);
+      const isUntouched = dismissed !== state.doc && !selectedCompletionIndex(view.state);
+      if (isSame && isUntouched && view.hasFocus) startCompletion(view);
+    });
+    return listOf(word, completions);
   }
 
-  /** @type {(completions: Completion[], anchor: DOMRect) => void} */
-  open(completions, anchor) {
-    const list = this.#list;
-    const option = (completion, i) =>
-      html(
-        "li",
-        { id: `suggestion-${i}`, role: "option", onclick: () => this.#accept(completion) },
-        html("code", {}, completion.text),
-        completion.label && html("bdi", {}, completion.label),
-        html("span", { class: "muted" }, completion.note),
-      );
-    this.#completions = completions;
-    fill(list, completions.map(option));
-    list.hidden = false;
-    const frame = list.offsetParent.getBoundingClientRect();
-    list.style.left = `clamp(0px, ${anchor.left - frame.left - 12}px, 100% - ${list.offsetWidth}px)`;
-    list.style.top = `${anchor.bottom - frame.top + 4}px`;
-    this.#select(0);
-  }
+  const dismiss = ({ state }) => {
+    dismissed = state.doc;
+    return false;
+  };
+  const keys = [
+    { key: "Escape", run: dismiss },
+    { key: "Tab", run: acceptCompletion },
+  ];
+  const addToOptions = [{ position: 90, render: ({ note }) => html("span", { class: "muted" }, note) }];
+  const list = { override: [fromData, fromText], icons: false, activateOnTypingDelay: 20, addToOptions };
+  const activateOnCompletion = ({ label }) => label.endsWith(":");
+  return [Prec.highest(keymap.of(keys)), autocompletion({ ...list, activateOnCompletion })];
+}
 
-  /** @type {(more: Completion[], anchor: DOMRect) => void} Adds completions that came late. The selection stays. */
-  extend(more, anchor) {
-    const [before, selected] = this.#list.hidden ? [[], 0] : [this.#completions, this.#selected];
-    this.open([...before, ...more], anchor);
-    this.#select(selected);
-  }
+function fromText(context) {
+  const word = wordOf(context);
+  return word && listOf(word, knownCompletions(word));
+}
 
-  close() {
-    this.#list.hidden = true;
-    this.#input.removeAttribute("aria-activedescendant");
-  }
+function wordOf({ state, pos, explicit }) {
+  return isAssisted(state) ? wordAt(state.doc.toString(), pos, explicit) : null;
+}
 
-  /** @type {(event: KeyboardEvent) => boolean} Returns whether the key was meant for the list. */
-  handle({ key, ctrlKey, metaKey, shiftKey }) {
-    if (this.#list.hidden) return false;
-    const action = {
-      ArrowDown: () => this.#select(this.#selected + 1),
-      ArrowUp: () => this.#select(this.#selected - 1),
-      Enter: () => this.#accept(this.#completions[this.#selected]),
-      Tab: () => this.#accept(this.#completions[this.#selected]),
-      Escape: () => this.close(),
-    }[key];
-    const isOurs = Boolean(action) && !ctrlKey && !metaKey && !shiftKey;
-    if (isOurs) action();
-    else if (key !== "Shift") this.close();
-    return isOurs;
-  }
+async function resources(word, context) {
+  const request = new AbortController();
+  context.addEventListener("abort", () => request.abort(), { onDocChange: true });
+  await sleep(RESOURCES_DELAY_MS);
+  return request.signal.aborted ? [] : resourceCompletions(word, request.signal);
+}
 
-  #select(index) {
-    const options = [...this.#list.children];
-    this.#selected = (index + options.length) % options.length;
-    options.forEach((option, i) => assign(option, { "aria-selected": String(i === this.#selected) }));
-    options[this.#selected].scrollIntoView({ block: "nearest" });
-    this.#input.setAttribute("aria-activedescendant", options[this.#selected].id);
-  }
+/** @type {(word: import("./completion.js").Word, completions: import("./completion.js").Completion[]) => object | null} */
+function listOf({ start, end }, completions) {
+  const optionOf = ({ text, label, note, prologue = "" }) => ({ label: text, detail: label, note, prologue, apply });
+  return completions.length > 0 ? { from: start, to: end, filter: false, options: completions.map(optionOf) } : null;
+}
+
+function apply(view, option, from, to) {
+  const { label, prologue } = option;
+  view.dispatch({
+    changes: [
+      { from: 0, insert: prologue },
+      { from, to, insert: label },
+    ],
+    selection: { anchor: prologue.length + from + label.length },
+    annotations: pickedCompletion.of(option),
+    userEvent: "input.complete",
+    scrollIntoView: true,
+  });
 }

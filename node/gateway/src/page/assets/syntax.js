@@ -21,6 +21,17 @@ export function stringLiteral(text) {
   return `"${parts.map((part, i) => (i % 2 === 1 ? escape(part) : JSON.stringify(part).slice(1, -1))).join("")}"`;
 }
 
+const XSD = "http://www.w3.org/2001/XMLSchema#";
+/** The literals that need no quotes. */
+const BARE = { [`${XSD}integer`]: /^[+-]?\d+$/, [`${XSD}decimal`]: /^[+-]?\d*\.\d+$/, [`${XSD}boolean`]: /^(true|false)$/ };
+
+/** @type {(literal: import("./terms.js").Term, nameOf: (iri: string) => string) => string} */
+export function literalText({ value, datatype, "xml:lang": language, "its:dir": direction }, nameOf) {
+  if (language) return `${stringLiteral(value)}@${[language, direction].filter(Boolean).join("--")}`;
+  if (!datatype || datatype === `${XSD}string`) return stringLiteral(value);
+  return BARE[datatype]?.test(value) ? value : `${stringLiteral(value)}^^${nameOf(datatype)}`;
+}
+
 /** @type {(labels: string[], variable: string) => string} A pattern that binds a variable to stored blank nodes. */
 export function blankNodes(labels, variable) {
   // Another text would leave the variable unbound, and then it would match every fact.
@@ -55,9 +66,9 @@ const ACCENTED = Map.groupBy(
 
 /**
  * A condition: the text of an expression contains these words, in any case. A plain letter matches it with accents, too.
- * @type {(expression: string, words: string, anchor?: string) => string}
+ * @type {(expression: string, words: string, before?: string, after?: string) => string} The last two are regular expressions.
  */
-export function contains(expression, words, anchor = "") {
+export function contains(expression, words, before = "", after = "") {
   const letter = (character) => {
     const accented = ACCENTED.get(character.toLowerCase());
     if (accented) return `[${character}${accented.join("")}]`;
@@ -65,5 +76,5 @@ export function contains(expression, words, anchor = "") {
   };
   const parts = words.normalize("NFC").match(/[sS]{2}|./gsu) ?? [];
   const pattern = parts.map((part) => (folded(part) === "ss" ? `(${letter("s")}{2}|ß)` : letter(part)));
-  return `REGEX(${expression}, ${stringLiteral(anchor + pattern.join(""))}, "i")`;
+  return `REGEX(${expression}, ${stringLiteral(before + pattern.join("") + after)}, "i")`;
 }

@@ -23,6 +23,9 @@ const UNFOLDED_CHARACTERS_MAX = 100_000;
 /** Longer labels of blank nodes, and longer namespaces, are shortened. */
 const LABEL_CHARACTERS_MAX = 12;
 const NAMESPACE_CHARACTERS_MAX = 40;
+/** The last parts of IRIs that say nothing alone: the usual words for "the thing itself", numbers and hashes. */
+const VAGUE = /^(?:this|id|me|it|i|about|thing|self|index|resource|entity|\P{L}*|(?=.*\d[a-f-])[\da-f-]{4,})[/#]*$/iu;
+const VAGUE_PARTS_MAX = 2;
 
 /**
  * A resource links to the browse page by its label, and its IRI follows. Without a label or a prefix, the link is the last
@@ -61,13 +64,18 @@ export function displayName(term) {
   return (term.type === "uri" && labelOf(term.value)?.value) || shortText(term);
 }
 
-/** @type {(term: Term) => string} Of an IRI only the last segment. */
+/** @type {(term: Term) => string} Of an IRI only the end. */
 export function shortText(term) {
   if (term.type === "triple") return `<<( ${parts(term).map(shortText).join(" ")} )>>`;
-  if (term.type === "uri") return term.value.split(/[/#]/).findLast(Boolean) ?? term.value;
+  if (term.type === "uri") return splitIri(term.value, new Map()).name.replace(/(?<=.)[/#]+$/, "");
   if (term.type !== "bnode") return term.value;
   // The labels of one file differ at their ends.
   return `_:${term.value.length > LABEL_CHARACTERS_MAX ? `…${term.value.slice(-LABEL_CHARACTERS_MAX / 2)}` : term.value}`;
+}
+
+/** @type {(iri: string) => string} */
+export function localName(iri) {
+  return iri.split(/[/#:]/).findLast(Boolean) ?? iri;
 }
 
 /** @type {(term: Term) => string} Equal for equal terms. */
@@ -114,9 +122,11 @@ function splitIri(iri, prefixes) {
   const [, start, path] = /^([^/#]+(?:\/\/[^/#]*[/#]|\/(?!\/)|#))(.+)$/.exec(iri) ?? [];
   if (!path) return { namespace: "", name: clip(iri, CHARACTERS_MAX) };
   const parts = path.match(/[^/#]+[/#]*|[/#]+/g);
-  // A number says more together with the part before it, as in `place/4711`.
-  const name = parts.splice(/\p{L}/u.test(parts.at(-1)) ? -1 : -2).join("");
   const host = start.replace(/^https?:\/\//i, "");
+  // A vague part says more together with those before it, as in `place/4711` and `rome#this`, or else with the host.
+  const telling = parts.findLastIndex((part, i) => !VAGUE.test(part) || i < parts.length - VAGUE_PARTS_MAX);
+  if (telling < 0) return { namespace: "", name: clip(host + path, CHARACTERS_MAX) };
+  const name = parts.splice(telling).join("");
   const isLong = (host + parts.join("")).length > NAMESPACE_CHARACTERS_MAX && parts.length > 1;
   const namespace = host + (isLong ? `…/${parts.at(-1)}` : parts.join(""));
   return { namespace: clip(namespace, CHARACTERS_MAX), name: clip(name, CHARACTERS_MAX) };

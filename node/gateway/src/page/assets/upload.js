@@ -1,4 +1,4 @@
-// Uploads files that are dropped anywhere on the page, or chosen. All files of one upload are one transaction.
+// Uploads files that are dropped anywhere on the page, or chosen, or has the gateway fetch a URL. Each upload is one transaction.
 
 import { dataChanged, info, mayWrite } from "./database.js";
 import { mayEmpty } from "./destruction.js";
@@ -14,20 +14,28 @@ import { toast } from "./toast.js";
 
 const LISTED_MAX = 5;
 /** The fields of the form that are parameters of `/store`. */
-const OPTIONS = ["odd-terms", "format", "encoding", "base", "blank-nodes", "context", "skip-invalid", "rdf-star", "literals"];
+const OPTIONS = "source-url odd-terms format encoding base blank-nodes context skip-invalid rdf-star literals".split(" ");
 
 /** @type {File[]} */
 let files = [];
 /** @type {AbortController | null} */
 let sending = null;
+/** @type {string | undefined} The graph for the files that are being chosen. */
+let chosenGraph;
+/** The dialog still names that graph. */
+let isPreset = false;
 
 export function startUploads() {
   acceptDrops();
   for (const button of document.querySelectorAll(".choose-files")) {
-    button.addEventListener("click", () => byId("files").click());
+    button.addEventListener("click", () => chooseFiles());
+  }
+  for (const button of document.querySelectorAll(".choose-url")) {
+    button.hidden = !mayWrite() || !info.federates;
+    button.addEventListener("click", () => offer([]));
   }
   byId("files").addEventListener("change", ({ target }) => {
-    offer([...target.files]);
+    if (target.files.length > 0) offer([...target.files], chosenGraph);
     target.value = "";
   });
   const form = byId("upload-form");
@@ -43,6 +51,12 @@ export function startUploads() {
   suggestWritableGraphs(form);
 }
 
+/** @param {string} [graph] that they are for */
+export function chooseFiles(graph = undefined) {
+  chosenGraph = graph;
+  byId("files").click();
+}
+
 function acceptDrops() {
   const onFiles = (type, handle) =>
     addEventListener(type, (event) => {
@@ -56,7 +70,7 @@ function acceptDrops() {
   onFiles("dragleave", ({ relatedTarget }) => (byId("drop").hidden ||= !relatedTarget));
   onFiles("drop", ({ dataTransfer }) => {
     byId("drop").hidden = true;
-    offer([...dataTransfer.files]);
+    if (dataTransfer.files.length > 0) offer([...dataTransfer.files]);
   });
 }
 
@@ -72,25 +86,31 @@ function suggestWritableGraphs(form) {
   form.graph.value = writable.named[0];
 }
 
-function offer(chosen) {
+/** Without files, the dialog asks for a URL. */
+function offer(chosen, graph = undefined) {
   if (!mayWrite()) return toast("This token may only read.");
   if (sending) return toast("Wait until the current upload has ended.");
-  if (chosen.length === 0) return;
   files = chosen;
   const item = ({ name, size }) =>
     html("li", {}, html("span", {}, name), html("span", { class: "muted" }, bytes(size)));
   const others = files.length - LISTED_MAX;
   fill(byId("upload-files"), files.slice(0, LISTED_MAX).map(item), others > 0 && html("li", {}, `and ${others} more`));
   fill(byId("upload-outcome"));
-  byId("upload-form").replace.checked = false;
+
+  const form = byId("upload-form");
+  form.replace.checked = false;
+  byId("upload-url").hidden = form["source-url"].disabled = files.length > 0;
+  if (graph || isPreset) [form.target.value, form.graph.value] = graph ? ["named", graph] : ["default", ""];
+  isPreset = Boolean(graph);
   if (!byId("upload").open) byId("upload").showModal();
+  if (files.length === 0) form["source-url"].focus();
 }
 
 async function send(form) {
   if (sending) return;
   sending = new AbortController();
   const { signal } = sending;
-  let isSent = false;
+  let isSent = files.length === 0;
   const onProgress = (sent, total) => {
     isSent = sent === total;
     showProgress(sent, total);
@@ -103,7 +123,7 @@ async function send(form) {
     const replaces = form.replace.checked;
     const emptied = replaces ? [{ kind: graph ? "graph" : "default", iri: graph }] : [];
     if (!(await mayEmpty(emptied, { title: "Replace this graph?", verb: "Replace" }, signal))) return;
-    showProgress(0, 1);
+    showProgress(Number(isSent), 1);
     const outcome = await upload(files, { graph, replaces, options, onProgress, signal });
     await dataChanged();
     byId("upload").close();
@@ -157,6 +177,6 @@ function setBusy(isBusy) {
 function showProgress(sent, total) {
   const isSent = sent === total;
   const bar = html("progress", { "aria-label": "Upload", max: total, value: !isSent && sent });
-  const text = isSent ? "Sent. The database reads and commits the facts…" : `${Math.floor((100 * sent) / total)}% sent`;
+  const text = isSent ? "The database reads and commits the facts…" : `${Math.floor((100 * sent) / total)}% sent`;
   fill(byId("upload-outcome"), bar, html("p", { class: "muted" }, text));
 }

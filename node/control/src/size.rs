@@ -1,4 +1,4 @@
-//! Sizes on the command line, such as `500MiB`.
+//! Sizes as people write them, such as `500MiB`.
 
 const UNITS: [(&str, u64); 9] = [
     ("TiB", 1 << 40),
@@ -13,6 +13,9 @@ const UNITS: [(&str, u64); 9] = [
 ];
 
 /// The bytes of a number with a unit. A number alone would be taken for MiB by some, and for bytes by others.
+///
+/// # Errors
+/// Unless the text is a number and a unit.
 pub fn parse(text: &str) -> Result<u64, String> {
     let invalid = || format!("{text:?} is no size: write a number and a unit, such as 500MiB or 20GiB");
     let (number, unit) = text.trim().split_at(text.trim().find(char::is_alphabetic).ok_or_else(invalid)?);
