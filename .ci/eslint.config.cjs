@@ -11,6 +11,6 @@ module.exports = [
   { files: ["**/*.{js,mjs,cjs}", "**/!(*.*)"], ...js.configs.recommended },
   { files: [PAGE], languageOptions: { globals: globals.browser } },
   { ignores: [PAGE], languageOptions: { globals: globals.nodeBuiltin } },
-  // These tests run in Node.js, and send functions to the browser.
-  { files: ["tests/browser/**", "tests/clients/**"], languageOptions: { globals: globals.browser } },
+  // These scripts run in Node.js, and send functions to the browser.
+  { files: ["tests/browser/**", "tests/clients/**", "bench/completion.mjs"], languageOptions: { globals: globals.browser } },
 ];

@@ -99,6 +99,8 @@ suite("the admin page", () => {
   story("adds and drops an index and a context", ADMIN, async (tab) => {
     await tab.click("#add-index");
     await tab.choose("dialog[open] select", "stemmed");
+    await submit(tab, { predicate: "typo:says" });
+    await tab.sees("dialog .problem", /no prefix typo:/);
     await submit(tab, { predicate: "t:says" });
     await tab.sees("#indexes tr", /^t:saystext, stemmedready/);
     await confirm(tab, "Drop the text index of urn:test:says", /queries scan.*add the index again with the analyzer stemmed/s);

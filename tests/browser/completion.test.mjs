@@ -11,6 +11,7 @@ const FACTS = `
   ${Array.from({ length: 900 }, (_, i) => mint(i)).join("\n")}
   m:mint0 m:p17 m:r0 . m:p17 <http://www.w3.org/2000/01/rdf-schema#label> "is the capital of" .
   m:mint899 <http://www.w3.org/2000/01/rdf-schema#label> "Zankle" .
+  m:Coin <http://www.w3.org/2000/01/rdf-schema#label> "money"@en, "Münze"@de .
   m:r0 m:climate "mild" . m:r1 m:climate "hot" .
   ${Array.from({ length: 900 }, (_, i) => `m:coin${i} a m:Coin ; m:struckAt m:mint${i} .`).join("\n")}`;
 
@@ -40,15 +41,22 @@ suite("completion", () => {
     await offers(tab, inGraph("?c a m:Coin ; m:struckAt/m:region/¦"), ["m:climate 600"]);
     await offers(tab, inGraph("VALUES ?m { m:mint1 } ?m m:code|^¦"), ["m:struckAt 1"]);
     await offers(tab, inGraph("?m a m:Mint FILTER NOT EXISTS { ?m m:region [ ¦ ] }"), ["m:climate 2"]);
+    await offers(tab, inGraph("?x ¦ m:r1"), ["m:region 300"]);
+    await offers(tab, inGraph('?r m:climate "mild" . ?x ¦ ?r'), ["m:region 300", "m:p17 is the capital of 1"]);
     await offers(tab, inGraph("?m a m:Mint ; capit¦"), ["m:p17 is the capital of 1"]);
     await accept(tab, "Enter");
     assert.match(await tab.sees("#source"), /\?m a m:Mint ; m:p17 \} \}$/);
   });
 
   story("offers objects, also literals, and finds a rare one by its label or its text", "#/query", async (tab) => {
-    await offers(tab, inGraph("?x m:struckAt ?m . ?x a ¦"), ["m:Coin 900"]);
+    await offers(tab, inGraph("?x m:struckAt ?m . ?x a ¦"), ["m:Coin money 900"]);
     await offers(tab, inGraph('?m m:region/m:climate "hot" ; m:region ¦'), ["m:r1 300"]);
     await offers(tab, inGraph("?m m:founded ¦"), ["0 450", "1 450"]);
+    await offers(tab, inGraph("?m a m:Mint FILTER (?m = m:mint1) ?m m:region ¦"), ["m:r1 1"]);
+    await offers(tab, inGraph("?x a münz¦"), ["m:Coin money 900"]);
+    await tab.edit(`${PREFIX}SELECT * { GRAPH ?g { ?m m:code `, " } }");
+    await tab.press("Ctrl+ ");
+    await tab.sees("#editor completion-section", /^The first 50\./);
     await offers(tab, inGraph("?c m:struckAt zank¦"), ["m:mint899 Zankle 1"]);
     await offers(tab, inGraph('?m m:code "e 899¦'), ['"code 899"@en 1']);
     await accept(tab, "Tab");

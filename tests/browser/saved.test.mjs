@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, it } from "node:test";
-import { ask, copyLink, inTab, story, suite, update } from "./beam.mjs";
+import { BEAM, ask, copyLink, inTab, story, suite, update } from "./beam.mjs";
 import { until } from "./tab.mjs";
 
 const { BEAM_PUBLIC_URL } = process.env;
@@ -60,6 +60,24 @@ suite("saved queries", () => {
     await tab.click("dialog button[value=add]");
     await until("both queries", () => tab.texts("#saved-queries a"), (titles) => titles.length === 2);
     assert.ok(await ask(`GRAPH ?g { ?q <${SH}ask> "ASK { ?s ?p ?o }" }`));
+  });
+
+  story("of a publisher have their prefixes, and keep their translations", "#/query", async (tab) => {
+    const prologue = `PREFIX sh: <${SH}> PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#>`;
+    await update(`${prologue} INSERT DATA { GRAPH <urn:test:examples> {
+      <urn:q> a sh:SPARQLSelectExecutable ; sh:select "SELECT (STR(zz:a) AS ?x)\\r\\n{}" ; sh:prefixes <urn:prefixes> ;
+        rdfs:label "Eins"@de, "One"@en ; rdfs:comment "Anfang"@de, "The first"@en .
+      <urn:prefixes> sh:declare [ sh:prefix "zz" ; sh:namespace "urn:zz:" ], [ sh:prefix "unused" ; sh:namespace "urn:unused:" ] } }`);
+    await tab.load(`${BEAM}/?again#/query?saved=urn%3Aq`);
+    assert.equal(await tab.sees("#result td"), "urn:zz:a");
+    assert.equal(await tab.sees("#query-tabs [aria-selected=true]"), "One");
+
+    await save(tab, "First", "replace");
+    await tab.sees("#saved-queries a", /^First/);
+    const words = '<urn:q> <rdfs:label> "Eins"@de, "First"@en ; <rdfs:comment> "Anfang"@de, "The first"@en';
+    const inFull = (pattern) => `GRAPH ?g { ${pattern.replaceAll("<rdfs:", "<http://www.w3.org/2000/01/rdf-schema#")} }`;
+    assert.ok(await ask(inFull(words)));
+    assert.equal(await ask(inFull('<urn:q> <rdfs:label> "One"@en')), false);
   });
 
   story("never run an update that a link opens", "#/query", async (tab) => {

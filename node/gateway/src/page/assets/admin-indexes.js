@@ -7,6 +7,7 @@ import { binaryBytes } from "./format.js";
 import { addIndex, dropIndex, get } from "./gateway.js";
 import { sleep } from "./poll.js";
 import { iriOf, knownPrefixes, prefixedName } from "./prefixes.js";
+import { Problem } from "./problem.js";
 import { askUntilDone, confirmLoss, field } from "./question.js";
 import { nameView } from "./terms.js";
 import { sampleVocabulary, vocabulary } from "./vocabulary.js";
@@ -58,11 +59,18 @@ async function askToAdd() {
 
   const add = () => {
     const how = kind.value === "spatial" ? { kind: "spatial" } : { kind: "text", analyzer: kind.value };
-    return addIndex({ ...how, predicate: iriOf(predicate.value.trim()) ?? predicate.value.trim() });
+    return addIndex({ ...how, predicate: predicateOf(predicate.value.trim()) });
   };
   const note = "The views build it in the background, and queries work meanwhile. A predicate has at most one text index.";
   const content = [field("Predicate", predicate, "An IRI or a prefixed name."), known, field("Kind", kind, note)];
   if (await askUntilDone("Add an index", content, { yes: "Add" }, add)) dataChanged();
+}
+
+/** A name with a mistyped prefix is a valid IRI, whose index would stay empty. */
+function predicateOf(text) {
+  const prefix = /^(?!urn:)([^:<]*):(?!\/\/)/i.exec(text)?.[1];
+  if (prefix === undefined || knownPrefixes().has(prefix)) return iriOf(text) ?? text;
+  throw new Problem({ title: "Unknown prefix", detail: `The database has no prefix ${prefix}:. Write the whole IRI in angle brackets.` });
 }
 
 /** @param {Index} index */

@@ -25,7 +25,7 @@ import { vocabulary } from "./vocabulary.js";
  * @property {boolean} isRequested by a key; otherwise the user is just typing, and less is offered
  */
 
-const COMPLETIONS_MAX = 50;
+export const COMPLETIONS_MAX = 50;
 const RESOURCES_MAX = 20;
 const RESOURCES_TIMEOUT_S = 2;
 /** A longer literal is a text, which no query would spell out. */
@@ -39,7 +39,9 @@ export function wordAt(source, caret, isRequested) {
   const isClosed = token?.kind === "iri" || (token?.kind === "string" && !isOpenString);
   if (isClosed || (token?.kind === "comment" && !openIri)) return null;
 
-  const isWord = !openIri && (isOpenString || ["word", "keyword", "name", "variable"].includes(token?.kind));
+  // A number is complete as it is, so it opens no list by itself.
+  const isNumber = token?.kind === "number" && isRequested;
+  const isWord = !openIri && (isOpenString || isNumber || ["word", "keyword", "name", "variable"].includes(token?.kind));
   const start = isWord ? token.start : caret - (openIri?.length ?? 0);
   // A string without its closing quote has swallowed the rest of the line.
   const isUnclosed = isOpenString && (token.text.length === 1 || token.text.at(-1) !== token.text[0]);
@@ -74,14 +76,15 @@ export function knownCompletions(word) {
  * The predicates or objects that fit the patterns around a word.
  * @param {Word} word for which `asksTheData` holds
  * @param {{union?: boolean, infer?: boolean}} options
+ * @param {boolean} readsAllLabels also those in other languages than the one that is shown
  * @returns {Promise<{completions: Completion[], better?: Promise<unknown>}>}
  */
-export async function fittingCompletions(word, options) {
+export async function fittingCompletions(word, options, readsAllLabels = false) {
   const { source, typed, start, place, isRequested } = word;
   const followsTerm = /[^\s;,.{[] $/.test(source.slice(0, start));
   if (!isRequested && !typed && !followsTerm) return { completions: [] };
 
-  const fitting = await fittingTerms(source, place, wantedBy(word), options);
+  const fitting = await fittingTerms(source, place, { ...wantedBy(word), readsAllLabels }, options);
   if (!fitting) return { completions: matching(named(vocabularyTerms(), source), word) };
   const { entries, isSample, isFiltered, better } = fitting;
   const usable = entries.filter(({ term }) => canBeWritten(term));
@@ -91,7 +94,9 @@ export async function fittingCompletions(word, options) {
   const counted = offered.map(({ term, count }) => completionOf(term, `${number(count)}${isSample ? "+" : ""}`));
   const candidates = named(counted, source, typed.startsWith("<"));
   if (isFinished(word, candidates)) return { completions: [] };
-  return { completions: isFiltered ? ranked(candidates, word) : matching(candidates, word), better };
+  const completions = isFiltered ? ranked(candidates, word) : matching(candidates, word);
+  const mayHaveMissed = typed && completions.length === 0 && !isFiltered && !better && !readsAllLabels;
+  return mayHaveMissed ? fittingCompletions(word, options, true) : { completions, better };
 }
 
 /**

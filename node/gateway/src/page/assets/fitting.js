@@ -13,7 +13,8 @@ import { contains, stringLiteral } from "./syntax.js";
 
 /**
  * @typedef {{term: import("./terms.js").Term, count: number}} Entry
- * @typedef {{start: string, words: string, isLiteral: boolean}} Wanted IRIs that begin with `start`, or literals, with some words.
+ * @typedef {{start: string, words: string, isLiteral: boolean, readsAllLabels?: boolean}} Wanted IRIs that begin with `start`, or
+ *   literals, with some words. Without `readsAllLabels`, a short list is left to the caller to filter.
  * @typedef {object} Fitting
  * @property {Entry[]} entries the most frequent first
  * @property {boolean} isSample the counts are lower bounds
@@ -52,7 +53,7 @@ export async function fittingTerms(source, place, wanted, options) {
   const all = ask(texts.all);
   await Promise.race([all.ended, sleep(PATIENCE_MS)]);
   const isComplete = all.rows && all.rows.length < ENTRIES_MAX;
-  const best = isComplete || !texts.filtered ? all : ask(texts.filtered);
+  const best = (isComplete && !wanted.readsAllLabels) || !texts.filtered ? all : ask(texts.filtered);
   if (all.rows) await Promise.race([best.ended, sleep(PATIENCE_MS)]);
   const sample = best.rows || all.rows ? undefined : ask(texts.sample);
   if (sample) await Promise.race([sample.ended, best.hasFailed ? sample.ended : best.ended]);
@@ -89,22 +90,24 @@ function datasetOf(source) {
   return significantTokens(source).flatMap(clauseAt).join(" ");
 }
 
-/** Each subject that fits the context counts once, however many rows it has there. A template may state anything. */
+/** Each subject or object that fits the context counts once, however many rows it has there. A template may state anything. */
 function patternOf(place, limit = "") {
   const isFree = place.scope.kind === "template";
-  const [subject, graph] = isFree ? ["?s"] : [place.subject, place.graph];
-  const own = inGraph(graph, place.position === "object" ? `${subject} ${place.path.join(" ")} ?term` : stepOf(subject, place.path));
+  const { subject, object, graph } = isFree ? { subject: "?s" } : place;
+  const own = place.position === "object" ? `${subject} ${place.path.join(" ")} ?term` : stepOf(subject, place.path, object);
 
-  const context = isVariable(subject) && !isFree ? contextOf(place).map(({ text }) => text) : [];
-  return context.length > 0 ? `{ SELECT DISTINCT ${subject} { ${context.join(" . ")} } ${limit} } ${own}` : own;
+  const ends = isFree ? [] : [...new Set([subject, object])].filter((term) => term && isVariable(term));
+  const contexts = Map.groupBy(ends, (end) => contextOf(place.scope, end).map(({ text }) => text).join(" . "));
+  const selectOf = ([context, variables]) => context && `{ SELECT DISTINCT ${variables.join(" ")} { ${context} } ${limit} }`;
+  return [...[...contexts].map(selectOf), inGraph(graph, own)].join(" ");
 }
 
 /** The pattern of a predicate that follows a part of a path, such as `:a | :b / ^`. */
-function stepOf(subject, path) {
+function stepOf(subject, path, object = "?other") {
   const branch = path.slice(path.lastIndexOf("|") + 1);
   const steps = branch.slice(0, Math.max(0, branch.lastIndexOf("/")));
   const [way, node] = steps.length > 0 ? [`${subject} ${steps.join(" ")} ?node .`, "?node"] : ["", subject];
-  return `${way} ${branch.at(-1) === "^" ? `?other ?term ${node}` : `${node} ?term ?other`}`;
+  return `${way} ${branch.at(-1) === "^" ? `${object} ?term ${node}` : `${node} ?term ${object}`}`;
 }
 
 /** Null if all terms are wanted. */

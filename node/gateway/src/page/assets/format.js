@@ -11,7 +11,7 @@ export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
 /** @type {(part: number, whole: number) => string} It is 100% only for all, and 0% only for none. */
 export function percentage(part, whole) {
-  const percent = Math.floor((100 * part) / whole);
+  const percent = Math.min(Math.round((100 * part) / whole), part < whole ? 99 : Infinity);
   return percent === 0 && part > 0 ? "<1%" : `${percent}%`;
 }
 

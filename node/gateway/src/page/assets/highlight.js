@@ -31,7 +31,7 @@ function indentation(context, position) {
   if (!isAssisted(context.state)) return undefined;
   const closes = /^\s*\}/.test(context.textAfterPos(position));
   const before = context.state.sliceDoc(0, position);
-  return INDENT.length * (closes ? depthAfter(`${before}}`) : depthAfter(before));
+  return INDENT.length * Math.max(0, depthAfter(closes ? `${before}}` : before));
 }
 
 const LANGUAGE = { commentTokens: { line: "#" }, indentOnInput: /^\s*\}$/, closeBrackets: { brackets: ["(", "[", "{"] } };

@@ -11,8 +11,9 @@ import { significantTokens } from "./lexer.js";
  * @property {"joined" | "alone" | "template" | "service"} kind Only the first sees the patterns of its parent.
  * @property {Scope} [parent]
  * @property {Pattern[]} patterns
+ * @property {Pattern[]} [filters]
  * @typedef {{scope: Scope, graph?: string}} Group
- * @typedef {Group & {position: "subject" | "predicate" | "object", subject?: string, path?: string[]}} Place
+ * @typedef {Group & {position: "subject" | "predicate" | "object", subject?: string, path?: string[], object?: string}} Place
  */
 
 const HOLE = { kind: "hole", text: "" };
@@ -21,7 +22,8 @@ const TEMPLATES = ["CONSTRUCT", "INSERT", "DELETE", "DATA"];
 const CLOSING = { "(": ")", "[": "]", "{": "}" };
 
 /**
- * The place of the word from `start` to `end`, if a term of a pattern belongs there. For a predicate, `path` is what precedes it.
+ * The place of the word from `start` to `end`, if a term of a pattern belongs there. For a predicate, `path` is what precedes it,
+ * and `object` what follows it.
  * @type {(source: string, start: number, end: number) => Place | undefined}
  */
 export function placeAt(source, start, end) {
@@ -36,19 +38,22 @@ export function allPatterns(source) {
   return { patterns, variables };
 }
 
-/** @type {(place: Place) => Pattern[]} The patterns around a place that are connected to its subject. */
-export function contextOf({ scope, subject }) {
-  const around = [...scope.patterns];
-  for (let outer = scope; outer.kind === "joined" && outer.parent; outer = outer.parent) {
-    around.push(...outer.parent.patterns);
-  }
+/** @type {(scope: Scope, start: string) => Pattern[]} The patterns of a scope that are connected to a variable, and their filters. */
+export function contextOf(scope, start) {
+  const scopes = [scope];
+  while (scopes.at(-1).kind === "joined" && scopes.at(-1).parent) scopes.push(scopes.at(-1).parent);
+  const around = scopes.flatMap(({ patterns }) => patterns);
 
-  const reached = new Set([subject]);
+  const reached = new Set([start]);
   for (const variable of reached) {
     const sharing = around.filter(({ variables }) => variables.includes(variable));
     sharing.flatMap(({ variables }) => variables).forEach((other) => reached.add(other));
   }
-  return around.filter(({ variables }) => variables.some((variable) => reached.has(variable)));
+  const connected = around.filter(({ variables }) => variables.some((variable) => reached.has(variable)));
+  if (connected.length === 0) return [];
+
+  const isBound = ({ variables }) => variables.length > 0 && variables.every((variable) => reached.has(variable));
+  return [...connected, ...scopes.flatMap(({ filters = [] }) => filters).filter(isBound)];
 }
 
 /** @type {(graph: string | undefined, text: string) => string} */
@@ -102,7 +107,8 @@ class Reader {
       if (this.#take("SELECT")) return this.#clauses(group);
       if (text === "{") this.#nested(group);
       else if (this.#take("VALUES")) this.#values(group);
-      else if (this.#take("FILTER") || this.#take("BIND")) this.#expression(group);
+      else if (this.#take("FILTER")) this.#filter(group);
+      else if (this.#take("BIND")) this.#expression(group);
       else if (this.#take("GRAPH")) this.#graph(group);
       else if (this.#take("SERVICE")) this.#service();
       else if (["keyword", "word"].includes(kind) || text === ".") this.#take();
@@ -127,6 +133,19 @@ class Reader {
   #service() {
     while (!["{", "}"].includes(this.#word())) this.#take();
     if (this.#take("{")) this.#group({ scope: { kind: "service", patterns: [] } });
+  }
+
+  /** Only a complete one without groups becomes part of a context. */
+  #filter(group) {
+    const first = this.#next;
+    this.#expression(group);
+    const tokens = this.#tokens.slice(first, this.#next);
+    const countOf = (bracket) => tokens.filter(({ text }) => text === bracket).length;
+    if (tokens.includes(HOLE) || countOf("{") > 0 || countOf("(") === 0 || countOf("(") !== countOf(")")) return;
+
+    const renamed = tokens.map((token) => (token.kind === "variable" ? { ...token, text: this.#variable(token.text) } : token));
+    const variables = renamed.filter(({ kind }) => kind === "variable").map(({ text }) => text);
+    (group.scope.filters ??= []).push({ text: `FILTER ${joined(renamed)}`, variables });
   }
 
   /** It ends with its first pair of brackets, and may have groups of EXISTS. */
@@ -204,6 +223,7 @@ class Reader {
 
   /** What follows a predicate that is being typed belongs to it only within its line. */
   #skipObjects() {
+    if (this.#peek().isInLine) this.place.object = this.#simpleTerm();
     while (this.#peek().isInLine && ![";", ".", "}", "]"].includes(this.#word())) this.#take();
     return null;
   }

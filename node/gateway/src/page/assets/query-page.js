@@ -22,6 +22,7 @@ import { BOUNDED, linkedPosition, queryLink, savedLink } from "./routes.js";
 import { askToDelete, askToSave, maySave } from "./save-dialog.js";
 import { mayWriteQueries, savedQueries } from "./saved.js";
 import { stored } from "./storage.js";
+import { toast } from "./toast.js";
 import { learnPredicates, sampleVocabulary } from "./vocabulary.js";
 
 /**
@@ -112,7 +113,9 @@ function drawSavedButtons() {
 function forget(tab) {
   runs.get(tab)?.attempt.abort();
   runs.delete(tab);
-  if (!isExample(tab.text) && tab.text !== tab.saved?.text) remember(tab.text);
+  if (!tab.text.trim() || isExample(tab.text) || tab.text === tab.saved?.text) return;
+  remember(tab.text);
+  toast("The text of that tab stays among the recent queries.");
 }
 
 function shortcut(event) {

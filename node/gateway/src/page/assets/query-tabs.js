@@ -104,7 +104,11 @@ export class QueryTabs {
     const isChanged = tab.saved && tab.saved.text !== tab.text;
     const name = [html("bdi", {}, clip(title, TITLE_CHARACTERS_MAX)), isChanged && html("span", { title: "Not saved" }, " •")];
     // The key Delete closes a tab, so the keyboard needs no second button.
-    const closing = { class: "close", tabindex: -1, "aria-hidden": "true", title: "Close", onclick: () => this.#close(tab) };
+    const close = () => {
+      this.#close(tab);
+      this.#editor.focus();
+    };
+    const closing = { class: "close", tabindex: -1, "aria-hidden": "true", title: "Close", onclick: close };
     return html(
       "div",
       { role: "presentation" },

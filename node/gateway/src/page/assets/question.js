@@ -50,7 +50,8 @@ export async function askUntilDone(title, content, verbs, act, { tone = "primary
   const attempt = async (choice) => {
     fill(problem, html("progress", { "aria-label": "Working" }));
     try {
-      const outcome = await act(choice);
+      // An action that throws at once must fail only after `acting` is set.
+      const outcome = await Promise.resolve(choice).then(act);
       closing.abort();
       return outcome;
     } catch (error) {

@@ -136,8 +136,10 @@ export class SchemaCard {
     const ofAll = (shown, all, noun) => `${shown < all ? `${number(shown)} of ` : ""}${least}${noun(all)}`;
     const classesText = ofAll(classes, graph.weights.size, (n) => `${number(n)} class${n === 1 ? "" : "es"}`);
     const sampled = isSample && ` The counts are of up to ${SAMPLED_INSTANCES} instances of each class.`;
+    const hasOthers = this.#shown === "used" && this.#classes.entries.some(({ term }) => term.type !== "uri" || isMeta(term.value));
+    const others = hasOthers && " Blank nodes and the classes of RDF, OWL and SHACL are left out.";
     const hint = " A dot shows the links of a class, and a name opens it.";
-    fill(this.#note, `This shows ${classesText}, and ${ofAll(shownLinks, links.length, (n) => count(n, "link"))}.`, sampled, hint);
+    fill(this.#note, `This shows ${classesText}, and ${ofAll(shownLinks, links.length, (n) => count(n, "link"))}.`, others, sampled, hint);
 
     const hadFocus = this.#buttons.contains(document.activeElement);
     const button = (name, onclick) => html("button", { class: "small", onclick }, name);

@@ -9,7 +9,7 @@ import {
   selectedCompletionIndex,
   startCompletion,
 } from "./codemirror.js";
-import { asksTheData, fittingCompletions, knownCompletions, resourceCompletions, wordAt } from "./completion.js";
+import { COMPLETIONS_MAX, asksTheData, fittingCompletions, knownCompletions, resourceCompletions, wordAt } from "./completion.js";
 import { html } from "./dom.js";
 import { isAssisted } from "./highlight.js";
 import { sleep } from "./poll.js";
@@ -69,7 +69,8 @@ async function resources(word, context) {
 
 /** @type {(word: import("./completion.js").Word, completions: import("./completion.js").Completion[]) => object | null} */
 function listOf({ start, end }, completions) {
-  const optionOf = ({ text, label, note, prologue = "" }) => ({ label: text, detail: label, note, prologue, apply });
+  const section = completions.length >= COMPLETIONS_MAX ? `The first ${COMPLETIONS_MAX}. Type on to find others.` : undefined;
+  const optionOf = ({ text, label, note, prologue = "" }) => ({ label: text, detail: label, note, prologue, section, apply });
   return completions.length > 0 ? { from: start, to: end, filter: false, options: completions.map(optionOf) } : null;
 }
 
