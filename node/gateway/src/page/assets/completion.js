@@ -106,7 +106,7 @@ export async function fittingCompletions(word, options, readsAllLabels = false) 
 export async function resourceCompletions(word, signal) {
   const { start: namespace, words: local } = wantedBy(word);
   const isKnown = (iri) => vocabulary.predicates.has(iri) || vocabulary.classes.has(iri);
-  if (word.token?.kind !== "name" || !namespace || local.length < 2 || isKnown(namespace + local)) return [];
+  if (!namespace || local.length < 2 || isKnown(namespace + local)) return [];
 
   const begins = `STRSTARTS(STR(?resource), ${stringLiteral(namespace + local)})`;
   const text = `SELECT DISTINCT ?resource { ?resource ?p ?o FILTER (${begins}) } LIMIT ${RESOURCES_MAX}`;

@@ -61,6 +61,7 @@ function wordOf({ state, pos, explicit }) {
 }
 
 async function resources(word, context) {
+  if (word.token?.kind !== "name") return [];
   const request = new AbortController();
   context.addEventListener("abort", () => request.abort(), { onDocChange: true });
   await sleep(RESOURCES_DELAY_MS);
