@@ -189,7 +189,7 @@ impl Cluster {
         self.metric("beam_parallel_cpu_seconds_total", "").await
     }
 
-    /// It is 0 if the program has no such metric.
+    /// Returns the value of a metric of the view, or 0 if its release lacks that metric.
     async fn metric(&self, name: &str, label: &str) -> Result<f64> {
         let text = metrics(self.metrics).await?;
         let sample = text.lines().find(|line| line.starts_with(name) && line.contains(label));

@@ -191,7 +191,8 @@ impl Facts for Graphs<'_> {
     fn gather<'a>(&'a mut self, draft: &'a mut Draft) -> BoxFuture<'a, Result<Gathered, Problem>> {
         Box::pin(async move {
             let exchange = self.exchange;
-            let upload = match self.body.take().filter(|_| exchange.head.method != Method::DELETE) {
+            let has_body = exchange.head.method != Method::DELETE;
+            let upload = match self.body.take().filter(|_| has_body) {
                 Some(body) => Some(Upload::of_url_or_body(exchange, body).await?),
                 None => None,
             };

@@ -69,7 +69,7 @@ impl WrittenFacts {
         self.deletes.push(FactRef { subject, predicate, object, graph });
     }
 
-    /// Its deletes and inserts, so many at a time.
+    /// Returns the deleted facts and then the inserted ones, in slices of at most `facts`.
     pub(super) fn chunks(&self, facts: usize) -> impl Iterator<Item = &[FactRef]> {
         self.deletes.chunks(facts).chain(self.inserts.chunks(facts))
     }
