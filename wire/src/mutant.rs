@@ -13,6 +13,12 @@ listed! {
         TopKIgnoresOffset,
         /// DISTINCT runs before a sort although the sort reads variables that are not selected.
         DistinctBeforeAnySort,
+        /// The rows of a morsel overtake those of an earlier one.
+        MorselOvertakes,
+        /// A split query is finished without the rows of its last range.
+        LastRangeLost,
+        /// Of an entry whose writes several threads note, only the first share reaches the hash of the verdicts.
+        DividedWritesUnhashed,
         /// A merge drops a term that the rows of another segment need.
         LentTermDropped,
         /// The gateway lets a token read a graph that its list does not name.

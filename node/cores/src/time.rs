@@ -103,12 +103,17 @@ mod tests {
 
     #[test]
     fn a_stage_counts_only_what_its_leader_cannot_give_away() {
-        let (serial, item) = (Duration::from_millis(5), Duration::from_millis(50));
+        let part = Duration::from_millis(5);
+        let began = thread_nanos();
         Stage::Merge.run(|| {
-            compute_for(serial);
-            Cores::new(1).map([item, item], compute_for);
+            compute_for(part);
+            Cores::new(1).run_as(Work::Parallel, || compute_for(part));
         });
-        assert!((serial..item).contains(&Stage::Merge.serial_time()), "{:?}", Stage::Merge.serial_time());
+        let whole = Duration::from_nanos(thread_nanos() - began);
+
+        // Both bounds hold however fast the machine is.
+        let serial = Stage::Merge.serial_time();
+        assert!(part <= serial && serial + part <= whole, "{serial:?} of {whole:?}");
         assert_eq!(Stage::Apply.serial_time(), Duration::ZERO);
     }
 }

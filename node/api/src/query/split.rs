@@ -11,6 +11,7 @@ use beam_wire::message::Kind;
 use beam_wire::message::query::{ResultChunk, Wanted};
 use beam_wire::message::request::{QueryBody, ViewEvaluate};
 use beam_wire::message::split::{Offer, SPLIT_TAG, Split, SplitReply};
+use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::{CallError, Code, codec};
 use bytes::Bytes;
 use futures::future::try_join_all;
@@ -79,7 +80,10 @@ impl Sources {
             self.run_range(env, &Whole { query, exposure: whole.exposure, dealt_to: Some(view) }, deadline, tally).await
         });
         match try_join_all(asked).await {
-            Ok(answers) => {
+            Ok(mut answers) => {
+                if is_mutated(Mutant::LastRangeLost) {
+                    answers.pop();
+                }
                 let (rows, facts): (Vec<_>, Vec<u64>) = answers.into_iter().unzip();
                 Ok(Some(Collected { finish: Split::Finish(offer.cut, rows), facts: facts.iter().sum() }))
             }

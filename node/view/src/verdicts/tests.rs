@@ -3,7 +3,9 @@
 use super::*;
 use crate::tests::model;
 use crate::tests::model::{Attempt, fact, term};
+use beam_cores::Cores;
 use beam_remote::testing::stories;
+use beam_segments::Threads;
 use beam_store::StorageError;
 use beam_wire::command::{AccessPath, Command, FORMAT, Genesis, Rejection, Verdict};
 use beam_wire::message::log::Entry;
@@ -178,6 +180,32 @@ fn a_write_conflicts_with_reads_of_every_access_path_of_its_facts() {
             assert_eq!(next(&reader(2, 1).entry()), Some(Verdict::Conflict { with: LogIndex(2) }), "{path:?}");
             assert_eq!(next(&reader(3, 2).entry()), Some(Verdict::Committed), "{path:?}");
         }
+    }
+}
+
+/// The history has few slots, so threads often write the same one.
+#[test]
+fn the_write_history_is_the_same_with_any_number_of_threads() {
+    let large_write = |number: u64| {
+        let quad = |i: u64| ([term('s', number * i % 97), term('p', i % 5), term('o', i)], None);
+        let (deletes, inserts) = ((0..number).map(quad).collect(), (number..200 - 4 * number).map(quad).collect());
+        Attempt { deletes, inserts, ..write(0, number, number.into()) }.entry()
+    };
+    let states_with = |threads: Threads| {
+        let mut state = VerdictState::new();
+        state.set_threads(threads);
+        let mut states = Vec::new();
+        for entry in [model::genesis(100)].into_iter().chain((1..30).map(large_write)) {
+            assert_eq!(verdict(&mut state, &entry), Ok(Some(Verdict::Committed)));
+            states.push((state.hash(), state.take_dirty(), state.history().chunk(0)));
+        }
+        states
+    };
+
+    let serial = states_with(Threads::default());
+    for cores in [1, 2, 16] {
+        let divided = states_with(Threads { cores: Cores::new(cores), task_rows: 16 });
+        assert!(divided == serial, "the states differ with {cores} threads");
     }
 }
 
