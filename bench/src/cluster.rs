@@ -6,7 +6,7 @@ use crate::logs::three_logs;
 use crate::operator::{self, Operator, peers};
 use anyhow::{Context, Result};
 use beam_client::Client;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::{Processes, TopologyBuilder, eventually, name};
 use beam_wire::env::Env;
 use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, QueryReply};

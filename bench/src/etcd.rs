@@ -2,7 +2,7 @@
 
 use crate::http_client::metrics;
 use anyhow::{Context, Result, bail, ensure};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::{Process, eventually};
 use beam_wire::env::{Env, Task};
 use bytes::{BufMut, Bytes, BytesMut};

@@ -7,7 +7,7 @@ use crate::{logs, operator};
 use anyhow::{Result, ensure};
 use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::{Client, LOADS_IN_FLIGHT, Position};
-use beam_node::load::load;
+use beam_load::load;
 use beam_rdf::batch::batches;
 use beam_rdf::read::{Quads, open};
 use beam_testbed::{Processes, TopologyBuilder};

@@ -161,7 +161,7 @@ fn main() -> ExitCode {
             || first == "backup"
             || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
     }) {
-        return beam_node::cli::run();
+        return beam_cli::run();
     }
     match bench() {
         Ok(()) => ExitCode::SUCCESS,

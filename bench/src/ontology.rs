@@ -30,7 +30,7 @@ pub struct Args {
 }
 
 pub fn run(args: Args) -> Result<Figures> {
-    let files = beam_node::load::files::find(&args.files, &Default::default())?.found;
+    let files = beam_load::files::find(&args.files, &Default::default())?.found;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut figures = Figures::new("ontology");
     for partitions in args.partitions {

@@ -71,5 +71,5 @@ pub fn peers(env: &Env, certs: &Path) -> Result<Peers> {
 /// Connections with this certificate and local address.
 pub fn peers_from(env: &Env, tls: Tls, here: SocketAddr) -> Result<Peers> {
     let endpoint = Endpoint::open(env, here, tls, EndpointOptions::wan(env.random()).at(here))?;
-    Ok(beam_node::caller::peers(env, endpoint))
+    Ok(beam_server::caller::peers(env, endpoint))
 }

@@ -4,7 +4,7 @@ use crate::dataset::Dataset;
 use crate::usage::{allocated_bytes, now};
 use crate::way::Way;
 use anyhow::{Context, Result, ensure};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::Process;
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! The binary `beam` of today, for the tests of this crate.
 
 fn main() -> std::process::ExitCode {
-    beam_node::cli::run()
+    beam_cli::run()
 }

@@ -14,7 +14,7 @@ use crate::turns::median;
 use crate::usage::{cpu_seconds, now, thread_cpu_seconds};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Position, Row};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::TopologyBuilder;
 use beam_wire::{Name, Role, Term};
 use std::net::SocketAddr;

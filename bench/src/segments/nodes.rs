@@ -9,7 +9,7 @@ use crate::usage::{allocated_bytes, cpu_seconds, now, peak_mib, wait_for_rest};
 use anyhow::{Context, Result, ensure};
 use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::LOADS_IN_FLIGHT;
-use beam_node::load::load;
+use beam_load::load;
 use beam_rdf::batch::batches;
 use beam_rdf::read::open;
 use beam_store::{Store, StoreOptions};

@@ -7,7 +7,7 @@ use crate::peers::run;
 use crate::turns::median;
 use crate::usage::now;
 use anyhow::{Context, Result};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::Process;
 use rustix::process::{Signal, geteuid};
 use std::hash::{BuildHasher, RandomState};

@@ -91,7 +91,7 @@ async fn writes(universities: u64, shapes: &[[Term; 3]], figures: &mut Figures) 
     let admin = sites[0].client.within(Duration::from_secs(600));
     let file = generate(universities, "")?;
     let batches = beam_rdf::batch::batches(open(file.path(), None, 1)?, FACTS_PER_TRANSACTION);
-    beam_node::load::load(&admin, batches, LOADS_IN_FLIGHT, |_| ()).await?;
+    beam_load::load(&admin, batches, LOADS_IN_FLIGHT, |_| ()).await?;
     let facts = count_facts(&admin).await?;
     cluster.wait_until_healthy(&sites).await?;
     cluster.wait_for_preferred_leader(&sites, LEADER_RETURNS_WITHIN).await?;

@@ -16,7 +16,7 @@ use anyhow::{Context, Result, ensure};
 use beam_gateway::gateway;
 use beam_gateway::gateway::{GatewayOptions, Upstream};
 use beam_gateway::server::Server;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_wire::env::Task;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;

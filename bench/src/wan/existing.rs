@@ -6,7 +6,7 @@ use super::run::{Measured, Network, Run};
 use super::{Args, Progress, latencies, run};
 use anyhow::{Context, Result, bail};
 use beam_client::{Client, ClientConfig};
-use beam_node::demo::checks::leader_datacenter;
+use beam_server::local::checks::leader_datacenter;
 use beam_wire::message::log::LogInfo;
 use beam_wire::quic::{Lane, NodeAddress};
 use hdrhistogram::Histogram;

@@ -4,7 +4,7 @@ use super::cluster::{Cluster, LEADER_RETURNS_WITHIN};
 use super::operation::Site;
 use super::run::{Failover, Writers};
 use anyhow::Result;
-use beam_node::demo::checks::leader_datacenter;
+use beam_server::local::checks::leader_datacenter;
 use beam_wire::env::Task;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};

@@ -6,8 +6,12 @@ use crate::figures::Figures;
 use crate::turns::median;
 use anyhow::Result;
 use beam_client::Client;
-use clap::Parser;
+use beam_load::list::{List, REPAIRED};
+use beam_load::{Job, Load, Observer, Reading, Settings};
+use beam_rdf::read::Options;
 use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
 
 /// How often each load runs. The two kinds take turns.
 const TURNS: usize = 3;
@@ -17,10 +21,15 @@ const LABELS: usize = 50;
 
 const NAMESPACES: &str = r#"xmlns:rdf="http://www.w3.org/1999/02/22-rdf-syntax-ns#" xmlns:e="http://example.org/""#;
 
-#[derive(Parser)]
-struct Load {
-    #[command(flatten)]
-    args: beam_node::cli::load::Args,
+/// How long a load waits while the cluster cannot commit.
+const PATIENCE: Duration = Duration::from_secs(300);
+
+struct Stderr;
+
+impl Observer for Stderr {
+    fn note(&self, line: &str) {
+        eprintln!("{line}");
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -102,8 +111,10 @@ async fn seconds_on_new_cluster(profile: &Profile, path: &Path) -> Result<f64> {
 }
 
 async fn seconds_of_load(client: &Client, path: &Path) -> Result<f64> {
-    let Load { args } = Load::try_parse_from(["load".as_ref(), "--restart".as_ref(), path.as_os_str()])?;
+    let reading =
+        Reading { options: Options::default(), skipped: None, repaired: List::new(None, Path::new(REPAIRED)) };
+    let job = Job { files: vec![path.into()], reading, settings: Settings::new(PATIENCE), observer: Arc::new(Stderr) };
     let began = client.env().now();
-    beam_node::cli::load::run_with(&args, client).await?;
+    Load::new(client, job).run(std::future::pending()).await?;
     Ok((client.env().now() - began).as_secs_f64())
 }

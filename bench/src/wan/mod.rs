@@ -25,7 +25,7 @@ mod thin;
 
 use against::Comparison;
 use anyhow::{Context, Result, ensure};
-use beam_node::demo::checks::leader_datacenter;
+use beam_server::local::checks::leader_datacenter;
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;

@@ -10,8 +10,8 @@ mod recover;
 mod restore;
 
 use beam_control::telemetry::traces::plain_http;
-use beam_node::local::certify;
-use beam_node::local::ports::free_address;
+use beam_server::local::certify;
+use beam_server::local::ports::free_address;
 use beam_testbed::output::{fails, succeeds};
 use beam_testbed::{Home, Process, TopologyBuilder, eventually, skip};
 use beam_wire::Role;

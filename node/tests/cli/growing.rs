@@ -3,7 +3,7 @@
 use crate::BEAM;
 use crate::serve::serve;
 use beam_control::telemetry::traces::plain_http;
-use beam_node::local::ports::{free_address, lasting_ports};
+use beam_server::local::ports::{free_address, lasting_ports};
 use beam_testbed::output::{succeeds, text};
 use beam_testbed::{Home, Process, eventually};
 use reqwest::blocking::Client;

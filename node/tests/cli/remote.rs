@@ -2,7 +2,7 @@
 
 use crate::BEAM;
 use crate::serve::serve;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::Home;
 use beam_testbed::output::{fails, succeeds, text};
 use serde_json::Value;

@@ -7,7 +7,7 @@ use crate::BEAM;
 use crate::serve::serve;
 use beam_certs::{Authority, Credentials, days};
 use beam_control::telemetry::traces::plain_http;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::output::{fails, succeeds};
 use beam_testbed::{Home, Process, name};
 use beam_wire::env::Env;

@@ -2,7 +2,7 @@
 
 use crate::BEAM;
 use beam_control::telemetry::traces::plain_http;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::output::{fails, succeeds, text};
 use beam_testbed::{Home, Process};
 use beam_wire::topology::Topology;

@@ -1,7 +1,7 @@
 //! Nodes that are told to stop at the same time, and the options with which a platform starts them.
 
 use crate::BEAM;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::output::succeeds;
 use beam_testbed::{Home, Process, eventually};
 use rustix::process::Signal;

@@ -1,7 +1,7 @@
 //! A cluster of one datacenter whose nodes are processes on loopback. Nothing restarts them unless a test does.
 
 use beam_control::telemetry::traces::plain_http;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::output::succeeds;
 use beam_testbed::{Processes, TopologyBuilder, eventually, name};
 use beam_wire::{Name, Role};

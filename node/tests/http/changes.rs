@@ -2,7 +2,7 @@
 
 use crate::cluster::{Expect, Home, Reply, Server, becomes, head_of, numbers, source};
 use crate::proxies::{installed, nginx};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::{Process, TopologyBuilder, skip};
 use beam_wire::Role;
 use reqwest::Method;

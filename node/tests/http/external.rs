@@ -1,7 +1,7 @@
 //! Other programs against the gateway: RDF clients, a browser, Prometheus. `.ci/install` installs them.
 
 use crate::cluster::{BEAM, Expect, Home, Server, is_installed, source};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::{Process, skip};
 use std::process::Command;
 
@@ -21,7 +21,7 @@ fn run(what: &str, command: &mut Command) -> String {
 
 fn with_sample(home: &Home) -> Server {
     let cluster = home.dev();
-    cluster.put("default", std::fs::read(source("node/src/demo/sample.ttl")).unwrap()).expect(204);
+    cluster.put("default", std::fs::read(source("node/cli/src/demo/sample.ttl")).unwrap()).expect(204);
     cluster
 }
 
@@ -75,7 +75,7 @@ fn shapely_and_pyproj() {
 fn mcp() {
     let home = Home::small();
     let beam = Server::start(&mut home.command("dev --http 127.0.0.1:0 --mcp-writes")).serving();
-    beam.put("default", std::fs::read(source("node/src/demo/sample.ttl")).unwrap()).expect(204);
+    beam.put("default", std::fs::read(source("node/cli/src/demo/sample.ttl")).unwrap()).expect(204);
     let token = home.token("assistant --role writer");
     let guarded = home.gateway("--tokens tokens.json --mcp-writes");
     let settings = [("BEAM_URL", &guarded.url), ("BEAM_TOKEN", &token)];

@@ -2,7 +2,7 @@
 
 use crate::cluster::{BEAM, Expect, Home, Server, becomes};
 use beam_control::telemetry::traces::plain_http;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::{Process, TopologyBuilder};
 use beam_wire::Role;
 use beam_wire::topology::Address;

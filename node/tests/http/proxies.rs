@@ -2,7 +2,7 @@
 
 use crate::cluster::{Expect, Home, Server, becomes, numbers};
 use beam_control::telemetry::traces::plain_http;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::{Process, skip};
 use rustix::process::Signal;
 use std::io::Write;

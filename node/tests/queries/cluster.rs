@@ -3,10 +3,10 @@
 use beam_client::{Builder, Client, ClientError, ClientOptions, Inference, Position, SHAPES_GRAPH, Statement};
 use beam_engine::testing::{Database, Table, convert};
 use beam_engine::{Cores, STACK_BYTES};
-use beam_node::local::Local;
-use beam_node::local::LocalOptions;
-use beam_node::local::wan::{Lab, Wan};
 use beam_rdf::convert::from_quad;
+use beam_server::local::Local;
+use beam_server::local::LocalOptions;
+use beam_server::local::wan::{Lab, Wan};
 use beam_testbed::TopologyBuilder;
 use beam_wire::Partitioning;
 use beam_wire::Role;

@@ -48,7 +48,7 @@ fn comparable(triples: &[[Term; 3]], node: &Term) -> Vec<String> {
 #[test]
 fn the_w3c_tests_of_shacl_pass() {
     let Some(suite) = w3c::suite("w3c-more", "shacl") else { return };
-    let files = beam_node::load::files::find(&[suite.canonicalize().unwrap()], &Default::default()).unwrap().found;
+    let files = beam_load::files::find(&[suite.canonicalize().unwrap()], &Default::default()).unwrap().found;
     for partitions in [1, 2] {
         let mut cluster = Cluster::start(partitions);
         if partitions == 2 {

@@ -15,11 +15,11 @@ use beam_rdf::read::{Encoding, Options};
 use beam_wire::topology::Federation;
 use bytes::Bytes;
 use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION, RETRY_AFTER};
-use reqwest::{Client, ClientBuilder, StatusCode, redirect};
+use reqwest::{Certificate, Client, ClientBuilder, StatusCode, redirect};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
-use url::Url;
+use url::{Host, Url};
 
 const REDIRECTS_MAX: usize = 8;
 /// The pause after a 429 that names none in seconds.
@@ -200,6 +200,24 @@ pub fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Clie
     let builder = || configure(Client::builder().user_agent(agent).redirect(redirect::Policy::none()));
     // A machine without root certificates still reaches `http://`, and reports an unknown issuer for `https://`.
     Ok(builder().build().or_else(|_| builder().tls_certs_only([]).build())?)
+}
+
+/// Sets a client up for a server that the user has named. With `authorities`, no other certificates are trusted.
+pub fn for_server(builder: ClientBuilder, url: &Url, authorities: Option<&[Certificate]>) -> ClientBuilder {
+    let builder = if is_loopback(url) { builder.no_proxy() } else { builder };
+    match authorities {
+        Some(authorities) => builder.tls_certs_only(authorities.to_vec()),
+        None => builder,
+    }
+}
+
+/// Whether a URL names this machine.
+pub fn is_loopback(url: &Url) -> bool {
+    match url.host() {
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        _ => url.host_str() == Some("localhost"),
+    }
 }
 
 /// The file is read for each request, so that a secret can be replaced.

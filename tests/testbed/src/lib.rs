@@ -5,7 +5,7 @@
 //! | runner | the nodes run | time |
 //! | --- | --- | --- |
 //! | `beam_tests::SimCluster` | in one thread, with simulated networks and disks | virtual |
-//! | [`beam_node::local::Local`] | in this process, on loopback | real |
+//! | [`beam_server::local::Local`] | in this process, on loopback | real |
 //! | [`Processes`] | as processes of a given program, on loopback | real |
 //!
 //! [`Home`] is the directory in which that program runs, also as `beam dev`, which is `Local` in a [`Process`]. [`eventually`] waits

@@ -2,8 +2,8 @@
 
 use crate::{Home, Process, to_toml};
 use anyhow::{Context, Result, ensure};
-use beam_node::discovery::DnsServer;
-use beam_node::local::certify;
+use beam_server::discovery::DnsServer;
+use beam_server::local::certify;
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;

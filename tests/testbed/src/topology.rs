@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_control::partitions::topology_lines;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_wire::Partitioning;
 use beam_wire::message::view::Served;
 use beam_wire::topology::{Address, Link, Node, Topology};

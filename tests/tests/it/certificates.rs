@@ -3,7 +3,7 @@
 use anyhow::{Context, ensure};
 use beam_certs::{Credentials, Revocations, Revoked, days};
 use beam_control::expiry::survey;
-use beam_node::demo::checks;
+use beam_server::local::checks;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::node::NodeRenewals;

@@ -6,7 +6,7 @@ use beam_backup::export::export;
 use beam_client::{Client, Position, Version};
 use beam_disk::sim::Loss;
 use beam_fanout::snapshot::{Progress, Wanted};
-use beam_node::load::load;
+use beam_load::load;
 use beam_rdf::batch::batches;
 use beam_rdf::quads::{QuadFormat, Quads};
 use beam_rdf::read::{Format, read};

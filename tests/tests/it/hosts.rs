@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, Position, Term};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::node::NotReady;
+use beam_server::node::NotReady;
 use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_tests::{SimCluster, ms, seconds, with_large_stack};
 use beam_wire::env::HostError;

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result};
 use beam_client::{Builder, Client, ClientError};
 use beam_disk::sim::Loss;
-use beam_node::demo::checks;
+use beam_server::local::checks;
 use beam_tests::SimCluster;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::{ClientRole, Code, Name, Position, Term};

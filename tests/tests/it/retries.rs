@@ -3,8 +3,8 @@
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, ClientError, Effect, Term, batches};
 use beam_disk::sim::Loss;
-use beam_node::demo::checks;
 use beam_remote::log::RemoteLog;
+use beam_server::local::checks;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::command::Command;
 use beam_wire::env::sim::SimWorld;

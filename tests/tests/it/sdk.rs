@@ -6,7 +6,7 @@ use beam_client::{
     batches,
 };
 use beam_disk::sim::Loss;
-use beam_node::demo::checks;
+use beam_server::local::checks;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{SrvAnswer, SrvTarget};

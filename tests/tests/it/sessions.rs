@@ -4,7 +4,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Position, QueryResult, Version};
 use beam_disk::sim::Loss;
-use beam_node::demo::checks;
+use beam_server::local::checks;
 use beam_tests::{SimCluster, all_finished, seeds, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;

@@ -59,16 +59,18 @@ fn the_checks_find_violations() {
 }
 
 /// The crates of the product, from the ground up. A crate depends only on those of lower floors.
-const FLOORS: [&[&str]; 10] = [
+const FLOORS: [&[&str]; 12] = [
     &["wire/model", "node/cores"],
     &["wire/env", "segments", "node/geo", "node/iri"],
     &["wire", "node/functions"],
     &["certs", "node/disk", "node/rdf", "node/sparql", "node/text"],
     &["client", "node/quarantine", "node/remote", "node/web"],
-    &["node/control", "node/engine", "node/store"],
+    &["node/control", "node/engine", "node/load", "node/store"],
     &["node/fanout", "node/shacl"],
     &["node/log", "node/view", "node/api", "node/gateway"],
     &["node/backup"],
+    &["node/server"],
+    &["node/cli"],
     &["node"],
 ];
 
@@ -214,9 +216,8 @@ fn every_select_is_biased() {
     let is_biased = |(_, rest): (&str, &str)| rest.trim_start().starts_with("biased;");
     let has_unbiased =
         |text: &str| text.split("tokio::select!").skip(1).any(|select| !select.split_once('{').is_some_and(is_biased));
-    let files = product()
-        .into_iter()
-        .filter(|(name, _)| !name.starts_with("node/gateway") && !name.starts_with("node/src/cli"));
+    let files =
+        product().into_iter().filter(|(name, _)| !name.starts_with("node/gateway") && !name.starts_with("node/cli"));
     let before_tests = |text: &str| text.split("mod tests {").next().unwrap_or_default().to_owned();
     assert_none(
         "select! is biased",

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_control::upgrade::{UpgradeRefused, decide, survey, upgrade};
 use beam_disk::sim::Loss;
-use beam_node::demo::checks;
+use beam_server::local::checks;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::SimWorld;

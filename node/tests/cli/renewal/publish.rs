@@ -2,7 +2,7 @@
 
 use super::{env, home_with, metrics, node};
 use beam_certs::{CredentialFiles, Credentials};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::output::{fails, succeeds};
 use beam_testbed::{Home, Process, eventually};
 use beam_wire::Role;

@@ -1,7 +1,7 @@
 //! The programs of Jena 5 and RDF4J 5, which `tests/clients/install.sh` fetches.
 
 use crate::cluster::{Expect, Home, Server, source};
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::Process;
 use std::collections::BTreeMap;
 use std::net::TcpStream;

@@ -1,7 +1,7 @@
 //! Checks of what the samples of several releases have in common: a text index, a shape and a token.
 
 use crate::cluster::Home;
-use beam_node::local::ports::free_address;
+use beam_server::local::ports::free_address;
 use beam_testbed::Process;
 use beam_testbed::output::{fails, succeeds};
 use std::io::{Read, Write};

@@ -11,7 +11,7 @@ use crate::site::Site;
 use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::{Catalog, Goal};
 use beam_disk::sim::Loss;
-use beam_node::node::{BackupUse, FromBackup};
+use beam_server::node::{BackupUse, FromBackup};
 use beam_tests::backups::bucket;
 use beam_wire::{LogIndex, Role};
 use std::time::Duration;

@@ -11,7 +11,7 @@ use beam_backup::continuous::standby::Limit;
 use beam_certs::days;
 use beam_client::Client;
 use beam_disk::sim::Loss;
-use beam_node::node::{BackupUse, FromBackup};
+use beam_server::node::{BackupUse, FromBackup};
 use beam_testbed::{TopologyBuilder, name};
 use beam_tests::SimCluster;
 use beam_tests::backups::bucket;

@@ -20,7 +20,7 @@ use beam_log::recovery::conduct::{add_voters, carry_out, survey};
 use beam_log::recovery::plan::{NoRecovery, Plan, Source, Warning, plan};
 use beam_log::recovery::survey::{LogNodeState, Survey, ViewData};
 use beam_log::types::LogNode;
-use beam_node::node::{begin_body, log_options};
+use beam_server::node::{begin_body, log_options};
 use beam_wire::{LogIndex, Name, Role, Version};
 use futures::future::join_all;
 use std::path::Path;

@@ -3,7 +3,7 @@
 use super::{Kind, Scenario};
 use crate::chance::Chance;
 use beam_disk::sim::SimDiskOptions;
-use beam_node::node::NodeOptions;
+use beam_server::node::NodeOptions;
 use beam_wire::Name;
 use beam_wire::env::sim::Work;
 use beam_wire::env::{Size, Sizes};

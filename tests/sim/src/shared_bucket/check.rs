@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::{Catalog, Goal, Point};
 use beam_backup::continuous::verify::verify;
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_tests::backups::bucket;
 use std::fmt::Display;
 use std::rc::Rc;

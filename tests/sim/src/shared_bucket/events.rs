@@ -10,7 +10,7 @@ use anyhow::Result;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::prune::prune;
 use beam_backup::continuous::writer::WriterOptions;
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_tests::backups::bucket;
 use beam_wire::LogIndex;
 use std::rc::Rc;

@@ -5,7 +5,7 @@ use crate::check::{Checker, Seen};
 use crate::scenario::Settings;
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk};
-use beam_node::node::{Ending, Node, NodeOptions};
+use beam_server::node::{Ending, Node, NodeOptions};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimHost;
 use beam_wire::topology::{LiveTopology, NotReloaded};

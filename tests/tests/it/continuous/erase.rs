@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::standby::Limit;
 use beam_control::erase::{Erasure, erase};
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_testbed::eventually;
 use beam_tests::seconds;
 use beam_wire::{CallError, Code, Position, Version};

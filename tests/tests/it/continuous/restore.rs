@@ -10,7 +10,7 @@ use beam_backup::continuous::drill::drill;
 use beam_client::Position;
 use beam_control::verify::verify;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_testbed::{name, partition};
 use beam_tests::backups::bucket;
 use beam_tests::{ms, seconds};

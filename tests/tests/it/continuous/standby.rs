@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::standby::Limit;
 use beam_disk::sim::Loss;
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_testbed::{eventually, name, partition};
 use beam_tests::seconds;
 use beam_wire::topology::Topology;

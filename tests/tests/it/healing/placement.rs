@@ -2,7 +2,7 @@
 
 use super::{PATIENCE, Site};
 use anyhow::Result;
-use beam_node::demo::checks::leader_datacenter;
+use beam_server::local::checks::leader_datacenter;
 use beam_testbed::{TopologyBuilder, name};
 use beam_tests::{seconds, with_large_stack};
 use beam_wire::Role;

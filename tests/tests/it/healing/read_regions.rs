@@ -6,7 +6,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_tests::backups::bucket;
 use beam_tests::recover::{apply_plan, plan_recovery};

@@ -4,7 +4,7 @@ use super::site::{PATIENCE, Setup, Site, text};
 use super::stories::{LOG, wipe_log};
 use anyhow::{Context, Result, ensure};
 use beam_control::health::{Health, Remedy};
-use beam_node::node::NodeOptions;
+use beam_server::node::NodeOptions;
 use beam_testbed::name;
 use beam_tests::recover::recover;
 use beam_wire::Name;

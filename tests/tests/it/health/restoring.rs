@@ -5,7 +5,7 @@ use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_control::health::{Cause, Severity};
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_testbed::name;
 use beam_tests::backups::bucket;
 use beam_tests::seconds;

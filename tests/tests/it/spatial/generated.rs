@@ -7,7 +7,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_client::{Client, Position};
-use beam_node::node::BackupUse;
+use beam_server::node::BackupUse;
 use beam_testbed::name;
 use beam_tests::backups::bucket;
 use beam_tests::seconds;

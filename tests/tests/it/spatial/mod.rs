@@ -9,7 +9,7 @@ mod relations;
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Notice, Position, Statement};
-use beam_node::demo::checks::until_serving;
+use beam_server::local::checks::until_serving;
 use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_tests::{SimCluster, seconds, with_large_stack};
 use beam_wire::env::Sizes;

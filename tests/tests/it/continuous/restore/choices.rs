@@ -6,7 +6,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::restore::{Backup, Consent, Views};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::node::{BackupUse, Ending};
+use beam_server::node::{BackupUse, Ending};
 use beam_testbed::{name, partition};
 use beam_tests::backups::bucket;
 use beam_tests::seconds;

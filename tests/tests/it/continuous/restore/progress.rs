@@ -8,7 +8,7 @@ use beam_backup::continuous::catalog::Goal;
 use beam_control::health::{Cause, Finding, Health, Reports, Restoring, Severity, diagnose};
 use beam_control::telemetry::metrics::of_cluster;
 use beam_control::telemetry::prometheus::Exposition;
-use beam_node::node::{BackupUse, FromBackup};
+use beam_server::node::{BackupUse, FromBackup};
 use beam_testbed::name;
 use beam_tests::backups::URL;
 use beam_tests::seconds;

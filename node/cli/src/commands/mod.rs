@@ -1,0 +1,36 @@
+//! One module for each command. `suspects` has what `allow` and `erase` share.
+
+pub mod allow;
+pub mod backup;
+pub mod cert;
+pub mod changes;
+pub mod completions;
+pub mod config;
+pub mod database;
+pub mod demo;
+pub mod dev;
+pub mod erase;
+pub mod export;
+pub mod history;
+pub mod http;
+pub mod index;
+pub mod inference;
+pub mod load;
+pub mod log;
+pub mod man;
+pub mod node;
+pub mod patch;
+pub mod queries;
+pub mod query;
+pub mod repairs;
+pub mod revert;
+pub mod serve;
+pub mod shell;
+pub mod status;
+pub mod suspects;
+pub mod token;
+pub mod topology;
+pub mod update;
+pub mod validate;
+pub mod verify;
+pub mod views;

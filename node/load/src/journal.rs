@@ -1,0 +1,188 @@
+//! How far a load is. That is kept on disk, so that the same job resumes there.
+
+use crate::job::{Job, Observer};
+use crate::plural::count;
+use crate::record::{FilesHash, Record, RecordFile};
+use anyhow::Result;
+use beam_client::{Client, LoadId, Version};
+use beam_rdf::batch::Mark;
+use beam_wire::{Epoch, LogIndex};
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// What is loaded within this time before a SIGKILL is loaded again.
+const SAVE_EVERY: Duration = Duration::from_secs(1);
+
+/// Follows the note that a load cannot go on, because a file has changed.
+pub const OLD_FACTS_STAY: &str = "What was loaded stays, so the blank nodes of a changed file may be there twice: \
+    `beam load --compare` prints the patch that removes them";
+
+pub struct Journal {
+    /// None if the load can't go on after an interruption.
+    file: Option<RecordFile>,
+    record: Record,
+    files_hash: FilesHash,
+    /// When the next commit is saved. The first one is saved at once, so that the rest of a load gets its name.
+    save_at: Instant,
+    observer: Arc<dyn Observer>,
+}
+
+impl Journal {
+    pub fn new(job: &Job, now: Instant) -> Journal {
+        // A pipe can't be read again.
+        let can_resume = job.files.iter().all(|file| std::fs::metadata(file).is_ok_and(|metadata| metadata.is_file()));
+        Journal {
+            file: if can_resume { job.settings.record.clone() } else { None },
+            record: Record::default(),
+            files_hash: FilesHash::default(),
+            save_at: now,
+            observer: job.observer.clone(),
+        }
+    }
+
+    /// Continues an interrupted load, unless its files or the database have changed.
+    pub async fn resume(&mut self, client: &Client, files: &[PathBuf]) -> Result<()> {
+        let found = match self.file.as_ref().map(RecordFile::read) {
+            None | Some(Ok(None)) => return Ok(()),
+            Some(Ok(Some(found))) => found,
+            Some(Err(error)) => {
+                self.observer.note(&format!(
+                    "warning: the record of an interrupted load can't be read ({error}): loading everything"
+                ));
+                return Ok(());
+            }
+        };
+        if !found.begins(files) {
+            self.observer.note(&format!(
+                "an interrupted load can't go on, because its files have changed: loading everything. {OLD_FACTS_STAY}"
+            ));
+        } else if !found.is_in(client).await? {
+            self.observer
+                .note("an interrupted load can't go on, because its facts are not in the database: loading everything");
+        } else {
+            self.record = found;
+            self.observer.note(&format!(
+                "going on after {}, which an interrupted load has loaded (--restart loads all)",
+                self.so_far()
+            ));
+        }
+        Ok(())
+    }
+
+    /// The number of files that are loaded.
+    pub fn files(&self) -> usize {
+        self.record.files
+    }
+
+    /// The number of facts of the next file that are loaded, and their hash; none at the beginning of a file.
+    pub fn place(&self) -> Option<(u64, String)> {
+        Some((self.record.facts, self.record.facts_hash.clone())).filter(|(facts, _)| *facts > 0)
+    }
+
+    /// The number in the labels of the next file's blank nodes, if some of them may be loaded.
+    pub fn file_number(&self) -> Option<u64> {
+        self.record.file_number
+    }
+
+    /// A version that includes all that is loaded.
+    pub fn version(&self) -> Option<Version> {
+        self.record.version.map(|(epoch, index)| Version { epoch: Epoch(epoch), index: LogIndex(index) })
+    }
+
+    /// The name of the load in the history.
+    pub fn load(&self) -> Option<LoadId> {
+        self.record.load
+    }
+
+    pub fn set_load(&mut self, load: Option<LoadId>) {
+        self.record.load = load;
+    }
+
+    /// All facts of the file before `mark` are loaded.
+    pub fn reach(&mut self, mark: &Mark, version: Option<Version>, file_number: Option<u64>, now: Instant) {
+        self.record.reach(mark, version);
+        self.record.file_number = file_number;
+        if now >= self.save_at {
+            self.save_at = now + SAVE_EVERY;
+            self.save();
+        }
+    }
+
+    /// The first files are loaded. That is saved with a later commit, or when the load stops.
+    pub fn complete(&mut self, files: &[PathBuf]) {
+        if files.len() <= self.record.files {
+            return;
+        }
+        if self.file.is_some() {
+            let noted = self.record.complete(files, &mut self.files_hash);
+            self.check(noted);
+        }
+        // Also without a record on disk, the next file must not be searched for the place of this one.
+        self.restart_file();
+        self.record.files = files.len();
+    }
+
+    /// The next file has changed, and is loaded from its beginning.
+    pub fn restart_file(&mut self) {
+        let Record { files, files_hash, version, ask, load, .. } = std::mem::take(&mut self.record);
+        self.record = Record { files, files_hash, version, ask, load, ..Record::default() };
+    }
+
+    /// Forgets the files that are loaded, because the next command will leave them out. Returns their number.
+    pub fn hand_over_files(&mut self) -> usize {
+        (self.record.files_hash, self.files_hash) = Default::default();
+        std::mem::take(&mut self.record.files)
+    }
+
+    pub fn save(&mut self) {
+        if let Some(file) = self.file.as_ref().filter(|_| self.record.version.is_some()) {
+            let written = file.write(&self.record);
+            self.check(written);
+        }
+    }
+
+    /// Everything is loaded.
+    pub fn end(&mut self) {
+        if let Some(file) = self.file.take() {
+            let removed = file.remove();
+            self.check(removed);
+        }
+    }
+
+    /// The load doesn't need the record, so an error is only a warning.
+    fn check(&mut self, done: io::Result<()>) {
+        if let Err(error) = done {
+            self.observer
+                .note(&format!("warning: after an interruption, this load will not go on where it was: {error}"));
+            self.file = None;
+        }
+    }
+
+    /// What is loaded.
+    pub fn so_far(&self) -> String {
+        let Record { files, facts, .. } = self.record;
+        match files {
+            0 => count(facts, "fact"),
+            _ => format!("{} and {} of the next one", count(files as u64, "file"), count(facts, "fact")),
+        }
+    }
+
+    /// What happens when the command is run again.
+    pub fn how_to_go_on(&self) -> &'static str {
+        match (&self.file, self.record.files as u64 + self.record.facts) {
+            (_, 0) => "",
+            (Some(_), _) => ". Run the same command again: it goes on from there",
+            (None, _) => ". What was loaded stays in the database",
+        }
+    }
+}
+
+/// The shell drops a load at Ctrl-C.
+impl Drop for Journal {
+    fn drop(&mut self) {
+        self.save();
+    }
+}
