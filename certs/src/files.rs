@@ -1,5 +1,6 @@
 //! Reads and writes certificates and keys as PEM files.
 
+use beam_wire::env::files::{self, Writers};
 use crate::CertError;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -61,41 +62,13 @@ fn read(path: &Path, make: &str) -> Result<String, CertError> {
 /// Writes a file atomically, because a running node may read it at any time.
 pub(crate) fn write(path: &Path, text: &str, readers: Readers) -> Result<(), CertError> {
     let failed = |source| CertError::Unreadable { path: path.into(), source };
-    let directory = path.parent().unwrap_or(Path::new("."));
-    fs::create_dir_all(directory).map_err(failed)?;
-    let mut draft = path.as_os_str().to_owned();
+    let mode = match readers {
+        Readers::Owner => files::PRIVATE,
+        Readers::Everybody => 0o644,
+    };
+    fs::create_dir_all(files::directory_of(path)).map_err(failed)?;
     // Several clients, in one process or in several, may store the same renewal at once.
-    static DRAFTS: AtomicU64 = AtomicU64::new(0);
-    draft.push(format!(".{}-{}.new", std::process::id(), DRAFTS.fetch_add(1, Ordering::Relaxed)));
-    let draft = PathBuf::from(draft);
-    let written = (|| {
-        let mut file = create(&draft, readers)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&draft, path)?;
-        File::open(directory)?.sync_all()
-    })();
-    // The draft may not exist, and the first error says more.
-    written.inspect_err(|_| drop(fs::remove_file(&draft))).map_err(failed)
-}
-
-fn create(path: &Path, readers: Readers) -> io::Result<File> {
-    // A temporary file from before a crash is not reused, because it may be readable by others.
-    match fs::remove_file(path) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-        _ => {}
-    }
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(
-        &mut options,
-        match readers {
-            Readers::Owner => 0o600,
-            Readers::Everybody => 0o644,
-        },
-    );
-    options.open(path)
+    files::replace(path, text.as_bytes(), mode, Writers::Several).map_err(failed)
 }
 
 /// Encodes a certificate as PEM.

@@ -13,9 +13,7 @@
 pub mod env;
 pub mod load;
 pub mod message;
-#[doc(hidden)]
 pub mod mutant;
-#[doc(hidden)]
 pub mod probe;
 pub mod quic;
 pub mod released;

@@ -14,7 +14,6 @@ use beam_remote::view::{Asking, Views};
 use beam_wire::database::{Catalog, Database};
 use beam_wire::env::Env;
 use beam_wire::message::indexes::{AllIndexes, BuildProgress, ViewAllIndexes};
-use beam_wire::message::search::ViewIndexes;
 use beam_wire::message::{Kind, database};
 use beam_wire::{CallError, DatabaseId, LogIndex, Name, Position, Version};
 use futures::future::join_all;
@@ -51,7 +50,8 @@ impl Announcer {
     }
 
     async fn announce(&self, sources: &Sources, at: Version, deadline: Instant) -> Result<AllIndexes, CallError> {
-        let request = ViewAllIndexes { at, indexes: sources.at(at, deadline).indexes(true).await? };
+        let indexes = sources.at(at, deadline).indexes(true).await?;
+        let request = ViewAllIndexes { at, indexes, options: Default::default() };
         let nodes = BTreeSet::from_iter(sources.views.all().into_iter().map(|(address, _)| address.node));
         let answers = join_all(nodes.iter().map(|node| self.tell(sources, node, request.clone()))).await;
         Ok(AllIndexes { at, nodes: nodes.into_iter().zip(answers).collect() })
@@ -71,13 +71,7 @@ impl Announcer {
             );
         }
         let deadline = self.env.now() + TIMEOUT;
-        let replies = if view.supports(Kind::ViewAllIndexes) {
-            views.call(&view, Asking::Count, request, deadline).boxed()
-        } else {
-            let indexes = request.indexes.iter().filter_map(|index| index.text()).collect();
-            let request = ViewIndexes { at: request.at, indexes };
-            views.call(&view, Asking::Count, request, deadline).map_ok(BuildProgress::from).boxed()
-        };
+        let replies = views.call(&view, Asking::Count, request, deadline);
         let replies = self.env.timeout_at(deadline, replies.try_collect()).await;
         replies.map_err(|_| "it does not answer")?.map_err(|error| error.to_string())
     }

@@ -1,85 +1,21 @@
-//! Restores a backup.
-//!
-//! A node restores a [`Backup`] of either kind by itself. [`restore`] creates the log directory of one node from a
-//! backup of the log, without a running node. Each restored log begins a new epoch.
+//! Restores a [`Backup`] of either kind in a node. Each restored log begins a new epoch.
 
 pub(crate) mod consent;
-mod directory;
 pub(crate) mod identity;
 mod progress;
 pub(crate) mod source;
 
 pub use consent::Consent;
-pub use directory::DirectoryBackup;
 pub use identity::Relation;
 pub use progress::Progress;
 pub use source::{Backup, Plan, RunningLog, Views};
 
-use super::chunk;
-use super::manifest::{Manifest, ManifestError};
-use super::place;
 use beam_disk::Disk;
-use beam_log::recovery::new_epoch::{AnnouncementBody, NewEpoch};
-use beam_log::recovery::restore::RestoredLog;
-use beam_log::storage::error::StoreError;
+use beam_log::recovery::new_epoch::AnnouncementBody;
 use beam_log::storage::options::StoreOptions;
 use beam_log::types::LogNode;
-use beam_wire::env::Env;
-use beam_wire::{Epoch, LogIndex, Name};
-use identity::new_epoch_after;
-use std::path::{Path, PathBuf};
+use beam_wire::{Epoch, LogIndex};
 use std::sync::Arc;
-
-/// Why a backup can't be restored.
-#[derive(Debug, thiserror::Error)]
-pub enum RestoreError {
-    /// The backup cannot be used.
-    #[error(transparent)]
-    Manifest(#[from] ManifestError),
-    /// A chunk of the backup is damaged.
-    #[error("{}: {why}. The backup can be restored up to entry {before}: --to {before}", .file.display())]
-    Damaged {
-        /// The file.
-        file: PathBuf,
-        /// What is wrong.
-        why: String,
-        /// The last entry before it.
-        before: LogIndex,
-    },
-    /// The disk of the log failed.
-    #[error("can't write the log: {0}")]
-    Store(#[from] StoreError),
-    /// The directory is not empty.
-    #[error("the log directory is not empty (it holds {file}): choose another one, or move it away")]
-    NotEmpty {
-        /// One of its files.
-        file: String,
-    },
-    /// The backup is of another cluster.
-    #[error("the backup is of cluster {found}, the topology of {wanted}")]
-    OtherCluster {
-        /// The cluster of the backup.
-        found: Name,
-        /// The cluster of the topology.
-        wanted: Name,
-    },
-    /// The backup doesn't contain the entry.
-    #[error("the backup has entries {first} to {last}, not {to}")]
-    NotThere {
-        /// The requested entry.
-        to: LogIndex,
-        /// The first entry of the backup.
-        first: LogIndex,
-        /// The last entry of the backup.
-        last: LogIndex,
-    },
-    /// The log would have no data.
-    #[error("there is no data up to entry {to}: choose a higher index")]
-    NoData {
-        /// The requested entry.
-        to: LogIndex,
-    },
-}
 
 /// The log to create.
 pub struct Target {
@@ -102,65 +38,4 @@ pub struct Restored {
     pub kept: LogIndex,
     /// The log's epoch.
     pub epoch: Epoch,
-}
-
-/// Writes the entries up to `to`, by default all, to an empty disk. `report` is called with the progress. After an interruption the disk
-/// must be emptied.
-pub async fn restore(
-    env: &Env,
-    directory: &Path,
-    to: Option<LogIndex>,
-    target: Target,
-    report: impl FnMut(LogIndex),
-) -> Result<Restored, RestoreError> {
-    if let Some(file) = target.disk.list().map_err(StoreError::from)?.first() {
-        return Err(RestoreError::NotEmpty { file: file.clone() });
-    }
-    write_log(env, directory, to, target, Relation::Successor, report).await
-}
-
-async fn write_log(
-    env: &Env,
-    directory: &Path,
-    to: Option<LogIndex>,
-    target: Target,
-    relation: Relation,
-    mut report: impl FnMut(LogIndex),
-) -> Result<Restored, RestoreError> {
-    let Target { disk, options, node, body } = target;
-    let manifest = Manifest::load(directory)?.ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
-    if manifest.cluster != options.cluster {
-        return Err(RestoreError::OtherCluster { found: manifest.cluster, wanted: options.cluster });
-    }
-    let (first, last) = (manifest.first, manifest.end());
-    let to = to.unwrap_or(last);
-    // The log of a backup without log has no entries, and ends where the base is.
-    if last == LogIndex(0) || to < first.min(last) || to > last {
-        return Err(RestoreError::NotThere { to, first, last });
-    }
-    let epoch = new_epoch_after(env, manifest.epoch());
-    let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };
-    let epochs = manifest.epochs.iter().filter(|began| began.kept < to).copied().collect();
-    let identity = relation.identity(place::log_of(directory)?, epoch);
-    let settle = disk.clone();
-    let mut log = env.blocking(move || RestoredLog::create(disk, options, first, epochs, identity, new_epoch)).await?;
-    for record in manifest.chunks.iter().filter(|chunk| chunk.first <= to) {
-        let (from, of) = (directory.to_owned(), record.clone());
-        let read = env.blocking(move || chunk::read(&from, &of)).await;
-        let mut entries = read.map_err(|why| RestoreError::Damaged {
-            file: directory.join(&record.file),
-            why,
-            before: LogIndex(record.first.0.saturating_sub(1)),
-        })?;
-        entries.truncate((to.0 + 1 - record.first.0).try_into().unwrap_or(usize::MAX));
-        let kept = LogIndex(record.first.0 + entries.len() as u64 - 1);
-        log = env.blocking(move || log.append(entries)).await?;
-        report(kept);
-    }
-    if first == LogIndex(0) && !log.has_data() {
-        return Err(RestoreError::NoData { to });
-    }
-    env.blocking(move || log.finish(to)).await?;
-    settle.settled().await.map_err(StoreError::from)?;
-    Ok(Restored { first, kept: to, epoch })
 }

@@ -1,5 +1,6 @@
 //! Files and directories that only their owner may read: the data of a node, and the keys beside it.
 
+use beam_wire::env::files::{self, Writers};
 use std::fs::{self, DirBuilder, OpenOptions, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
@@ -10,17 +11,9 @@ pub fn create_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 
-/// Writes a new file for its owner only. After a crash, the file is complete or missing.
+/// Replaces a file by one for its owner only, atomically and durably.
 pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
-    let draft = path.with_extension("new");
-    match fs::remove_file(&draft) {
-        Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
-        _ => {}
-    }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&draft, path)
+    files::replace(path, content, files::PRIVATE, Writers::One)
 }
 
 /// Reads a secret. None if there is no file, or if it was readable by others, who may know the secret.

@@ -2,6 +2,7 @@
 //!
 //! A secret has 256 random bits, so a fast hash without a salt hides it.
 
+use beam_wire::env::files::{Draft, Writers};
 use crate::access::jwt::Keys;
 use beam_client::GraphSet;
 use beam_wire::database::Grant;
@@ -272,21 +273,19 @@ pub fn change<E: From<TokensError>>(
         read => read?,
     };
     change(&mut tokens)?;
-    Ok(replace(parent, &file, &tokens).and_then(|()| directory.sync_all()).map_err(failed)?)
+    Ok(replace(&file, &tokens).map_err(failed)?)
 }
 
 /// Keeps owner and permissions, so that the gateway can still read the file.
-fn replace(directory: &Path, file: &Path, tokens: &[Token]) -> io::Result<()> {
-    let mut draft = tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o640)).tempfile_in(directory)?;
+fn replace(file: &Path, tokens: &[Token]) -> io::Result<()> {
+    let mut draft = Draft::create(file, 0o640, Writers::Several)?;
     writeln!(draft, "{}", serde_json::to_string_pretty(&Content { version: FORMAT, tokens })?)?;
     if file.try_exists()? {
         let old = fs::metadata(file)?;
-        fchown(draft.as_file(), Some(old.uid()), Some(old.gid()))?;
-        draft.as_file().set_permissions(old.permissions())?;
+        fchown(draft.file(), Some(old.uid()), Some(old.gid()))?;
+        draft.file().set_permissions(old.permissions())?;
     }
-    draft.as_file().sync_all()?;
-    draft.persist(file)?;
-    Ok(())
+    draft.commit()
 }
 
 #[cfg(test)]

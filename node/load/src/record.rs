@@ -5,6 +5,7 @@
 //! are stored once. Before a record is used, two checks protect from skipping facts that are missing: the database still has the version that
 //! the facts are in, and one of them; and the file still begins with the same facts.
 
+use beam_wire::env::files::{self, Writers};
 use beam_client::{Client, ClientError, LoadId};
 use beam_rdf::batch::Mark;
 use beam_rdf::write::text;
@@ -143,12 +144,8 @@ impl RecordFile {
     /// # Errors
     /// If it can't be written. The old one stays.
     pub(crate) fn write(&self, record: &Record) -> io::Result<()> {
-        let directory = self.0.parent().unwrap_or(Path::new("."));
-        fs::create_dir_all(directory)?;
-        let mut file = tempfile::NamedTempFile::new_in(directory)?;
-        file.write_all(&serde_json::to_vec_pretty(record)?)?;
-        file.persist(&self.0)?;
-        Ok(())
+        fs::create_dir_all(files::directory_of(&self.0))?;
+        files::replace(&self.0, &serde_json::to_vec_pretty(record)?, files::PRIVATE, Writers::Several)
     }
 
     /// Removes the record.

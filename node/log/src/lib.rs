@@ -121,8 +121,7 @@ impl LogRole {
         let log = self.log.clone();
         Box::pin(async move {
             let kind = call.kind;
-            // Each wrapper would copy the future, and have room for it.
-            let serving = pin!(serve::serve(&log, call));
+            let serving = serve::serve(&log, call);
             tokio::select! { biased;
                 refusal = log.outage.refusal(kind) => Err(refusal),
                 served = log.group.env.scope(serving) => served,

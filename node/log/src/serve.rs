@@ -1,4 +1,4 @@
-//! Dispatches each call to the module that answers it.
+//! The table of the calls that a log node answers.
 
 use super::contexts::Log;
 use super::tail::Proof;
@@ -6,116 +6,150 @@ use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
 use crate::recovery::recover;
 use beam_remote::log::pipeline::Class;
-use beam_wire::Timestamp;
-use beam_wire::error::{CallError, Code};
+use beam_wire::message::log::{
+    LogAppendMarked, LogChange, LogClock, LogContact, LogDiscard, LogFollow, LogInfo, LogPlace, LogProve, LogRecover,
+    LogSeal, LogStamps, LogStatus, LogWitness,
+};
 use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
+use beam_wire::message::raft::{RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
 use beam_wire::message::repairs::{LogRepairs, LogRepairsReply};
 use beam_wire::message::request::TailRequest;
-use beam_wire::message::{Kind, log as message};
+use beam_wire::quic::dispatch::{Answer, Reply, replies, streams, unknown};
 use beam_wire::quic::{Handle, Incoming};
+use beam_wire::{CallError, Code, Timestamp, dispatch};
 use openraft::async_runtime::WatchSender;
 
-/// Large futures are boxed: otherwise each heartbeat would allocate and copy as much as the largest of them.
-pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
-    match call.kind {
-        Kind::LogAppendMarked => {
-            let appends = log.appends(Class::of(call.peer.lane));
-            Box::pin(append::append(&appends, call.open()?)).await
-        }
-        Kind::LogFollow => {
-            let reading = Box::pin(async { read::follow(&log.places(), call.open()?).await });
-            tokio::select! { biased;
-                removed = log.readiness.removed.refusal(&log.group.options.node) => Err(removed),
-                read = reading => read,
-            }
-        }
-        Kind::LogProve => {
-            let mut call: Handle<message::LogProve> = call.open()?;
-            let reply = Box::pin(log.places().prove(&call.request)).await?;
-            call.reply(&reply).await
-        }
-        Kind::LogPlace => {
-            let mut call: Handle<message::LogPlace> = call.open()?;
-            let place = Box::pin(log.places().complete(call.request.place)).await?;
-            call.reply(&place).await
-        }
-        Kind::LogTail => {
-            let mut call: Handle<TailRequest> = call.open()?;
-            let TailRequest { tail, options } = &call.request;
-            let is_local = options.trusts_clocks && log.group.options.local_reads;
-            let proof = if is_local { Proof::Clocks } else { Proof::Quorum };
-            if tail.linearizable && !tail.forwarded && proof == Proof::Quorum {
-                log.requests.count();
-            }
-            let version = Box::pin(log.tail().get(tail, proof, call.deadline)).await?;
-            call.reply(&version).await
-        }
-        Kind::LogInfo => {
-            let mut call: Handle<message::LogInfo> = call.open()?;
-            call.reply(&info::info(&log.group, &log.readiness.store)).await
-        }
-        Kind::LogSeal => {
-            let mut call: Handle<message::LogSeal> = call.open()?;
-            let failed = |why| CallError::elsewhere(beam_wire::Code::Storage, format!("cannot end the segment: {why}"));
-            call.reply(&Box::pin(log.readiness.store.seal()).await.map_err(failed)?).await
-        }
-        Kind::LogClock => {
-            let mut call: Handle<message::LogClock> = call.open()?;
-            call.reply(&Timestamp::from_unix(log.group.env.unix_time())).await
-        }
-        Kind::LogStamps => {
-            let mut call: Handle<message::LogStamps> = call.open()?;
-            let stamps = Box::pin(time::stamps(&log.readiness, &log.commits, &call.request)).await?;
-            call.reply(&stamps).await
-        }
-        Kind::LogBackupDetails => {
-            let mut call: Handle<LogBackupDetails> = call.open()?;
-            let known = Box::pin(log.backups.get(&log.readiness, &call.request)).await?;
-            call.reply(&known).await
-        }
-        Kind::LogBackupUpdate => {
-            let mut call: Handle<LogBackupUpdate> = call.open()?;
-            let before = Box::pin(log.backups.update(&log.places(), call.request.clone())).await?;
-            call.reply(&before).await
-        }
-        Kind::LogRepairs => {
-            let mut call: Handle<LogRepairs> = call.open()?;
-            let repairs = Box::pin(log.repairs.answer(&call.peer.identity, call.request.news.clone())).await?;
-            let members = crate::info::info(&log.group, &log.readiness.store).members;
-            let voters = members.into_iter().filter(|member| member.voter).map(|member| member.node).collect();
-            call.reply(&LogRepairsReply { repairs, voters }).await
-        }
-        Kind::LogStatus => {
-            let mut call: Handle<message::LogStatus> = call.open()?;
-            call.reply(&Box::pin(log.status().get()).await).await
-        }
-        Kind::LogRecover => {
-            let mut call: Handle<message::LogRecover> = call.open()?;
-            let reply = Box::pin(recover::recover(log, &call.request)).await?;
-            call.reply(&reply).await
-        }
-        Kind::LogDiscard => {
-            let mut call: Handle<message::LogDiscard> = call.open()?;
-            let version =
-                Box::pin(truncate::truncate(&log.forwarder(), &log.leadership, &call.request, call.deadline)).await?;
-            call.reply(&version).await
-        }
-        Kind::LogChange => {
-            let mut call: Handle<message::LogChange> = call.open()?;
-            let answer = Box::pin(change::change(&log.changes(), &call.request, call.deadline)).await?;
-            call.reply(&answer).await
-        }
-        Kind::LogWitness => {
-            let mut call: Handle<message::LogWitness> = call.open()?;
-            let reply = log.network.witness().answer(&log.group, call.peer.identity.name(), &call.request);
-            call.reply(&reply).await
-        }
-        Kind::LogContact => Box::pin(contact::report(log.in_contact.subscribe(), call.open()?)).await,
-        Kind::RaftPipe => Box::pin(log.receive().replicate(call.open()?)).await,
-        Kind::RaftHeartbeat => Box::pin(log.receive().heartbeat(call.open()?)).await,
-        Kind::RaftVote => Box::pin(log.receive().vote(call.open()?)).await,
-        Kind::RaftSnapshot => Box::pin(log.receive().snapshot(call.open()?)).await,
-        Kind::RaftTransfer => Box::pin(log.receive().transfer(call.open()?)).await,
-        other => Err(CallError::never(Code::UnknownKind, format!("log nodes do not answer {other:?}"))),
+pub(super) fn serve(log: &Log, call: Incoming) -> Answer<'_> {
+    dispatch!(log, call, {
+        LogAppendMarked => streams(append),
+        LogFollow => streams(follow),
+        LogContact => streams(report_contact),
+        TailRequest => replies(tail),
+        LogProve => replies(prove),
+        LogPlace => replies(place),
+        LogInfo => replies(describe),
+        LogStatus => replies(status),
+        LogClock => replies(clock),
+        LogStamps => replies(stamps),
+        LogSeal => replies(seal),
+        LogDiscard => replies(discard),
+        LogChange => replies(change_members),
+        LogRecover => replies(take_part_in_recovery),
+        LogWitness => replies(witness),
+        LogRepairs => replies(repairs),
+        LogBackupDetails => replies(backups),
+        LogBackupUpdate => replies(update_backups),
+        RaftPipe => streams(replicate),
+        RaftHeartbeat => streams(heartbeat),
+        RaftVote => streams(vote),
+        RaftSnapshot => streams(snapshot),
+        RaftTransfer => streams(transfer),
+        else => unknown("log nodes", &call),
+    })
+}
+
+async fn append(log: &Log, call: Handle<LogAppendMarked>) -> Result<(), CallError> {
+    append::append(&log.appends(Class::of(call.peer.lane)), call).await
+}
+
+async fn follow(log: &Log, call: Handle<LogFollow>) -> Result<(), CallError> {
+    let places = log.places();
+    tokio::select! { biased;
+        removed = log.readiness.removed.refusal(&log.group.options.node) => Err(removed),
+        read = read::follow(&places, call) => read,
     }
+}
+
+async fn report_contact(log: &Log, call: Handle<LogContact>) -> Result<(), CallError> {
+    contact::report(log.in_contact.subscribe(), call).await
+}
+
+async fn tail(log: &Log, call: &mut Handle<TailRequest>) -> Reply<TailRequest> {
+    let TailRequest { tail, options } = &call.request;
+    let is_local = options.trusts_clocks && log.group.options.local_reads;
+    let proof = if is_local { Proof::Clocks } else { Proof::Quorum };
+    if tail.linearizable && !tail.forwarded && proof == Proof::Quorum {
+        log.requests.count();
+    }
+    log.tail().get(tail, proof, call.deadline).await
+}
+
+async fn prove(log: &Log, call: &mut Handle<LogProve>) -> Reply<LogProve> {
+    log.places().prove(&call.request).await
+}
+
+async fn place(log: &Log, call: &mut Handle<LogPlace>) -> Reply<LogPlace> {
+    log.places().complete(call.request.place).await
+}
+
+async fn describe(log: &Log, _: &mut Handle<LogInfo>) -> Reply<LogInfo> {
+    Ok(info::info(&log.group, &log.readiness.store))
+}
+
+async fn status(log: &Log, _: &mut Handle<LogStatus>) -> Reply<LogStatus> {
+    Ok(log.status().get().await)
+}
+
+async fn clock(log: &Log, _: &mut Handle<LogClock>) -> Reply<LogClock> {
+    Ok(Timestamp::from_unix(log.group.env.unix_time()))
+}
+
+async fn stamps(log: &Log, call: &mut Handle<LogStamps>) -> Reply<LogStamps> {
+    time::stamps(&log.readiness, &log.commits, &call.request).await
+}
+
+async fn seal(log: &Log, _: &mut Handle<LogSeal>) -> Reply<LogSeal> {
+    let failed = |why| CallError::elsewhere(Code::Storage, format!("cannot end the segment: {why}"));
+    log.readiness.store.seal().await.map_err(failed)
+}
+
+async fn discard(log: &Log, call: &mut Handle<LogDiscard>) -> Reply<LogDiscard> {
+    truncate::truncate(&log.forwarder(), &log.leadership, &call.request, call.deadline).await
+}
+
+async fn change_members(log: &Log, call: &mut Handle<LogChange>) -> Reply<LogChange> {
+    change::change(&log.changes(), &call.request, call.deadline).await
+}
+
+async fn take_part_in_recovery(log: &Log, call: &mut Handle<LogRecover>) -> Reply<LogRecover> {
+    recover::recover(log, &call.request).await
+}
+
+async fn witness(log: &Log, call: &mut Handle<LogWitness>) -> Reply<LogWitness> {
+    Ok(log.network.witness().answer(&log.group, call.peer.identity.name(), &call.request))
+}
+
+async fn repairs(log: &Log, call: &mut Handle<LogRepairs>) -> Reply<LogRepairs> {
+    let repairs = log.repairs.answer(&call.peer.identity, call.request.news.clone()).await?;
+    let members = info::info(&log.group, &log.readiness.store).members;
+    let voters = members.into_iter().filter(|member| member.voter).map(|member| member.node).collect();
+    Ok(LogRepairsReply { repairs, voters })
+}
+
+async fn backups(log: &Log, call: &mut Handle<LogBackupDetails>) -> Reply<LogBackupDetails> {
+    log.backups.get(&log.readiness, &call.request).await
+}
+
+async fn update_backups(log: &Log, call: &mut Handle<LogBackupUpdate>) -> Reply<LogBackupUpdate> {
+    log.backups.update(&log.places(), call.request.clone()).await
+}
+
+async fn replicate(log: &Log, call: Handle<RaftPipe>) -> Result<(), CallError> {
+    log.receive().replicate(call).await
+}
+
+async fn heartbeat(log: &Log, call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
+    log.receive().heartbeat(call).await
+}
+
+async fn vote(log: &Log, call: Handle<RaftVote>) -> Result<(), CallError> {
+    log.receive().vote(call).await
+}
+
+async fn snapshot(log: &Log, call: Handle<RaftSnapshot>) -> Result<(), CallError> {
+    log.receive().snapshot(call).await
+}
+
+async fn transfer(log: &Log, call: Handle<RaftTransfer>) -> Result<(), CallError> {
+    log.receive().transfer(call).await
 }

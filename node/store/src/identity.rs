@@ -1,7 +1,8 @@
 //! `view.txt`, which says what view a directory has, and `view.copy`, which tells damage to that file from the directory of another view.
 
+use beam_wire::env::files::{self, Writers};
 use super::error::{OpenError, StorageError};
-use super::open::{IDENTITY, LAYOUT, write_durably};
+use super::open::{IDENTITY, LAYOUT};
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Point, Range, Space};
 use std::path::Path;
@@ -54,7 +55,7 @@ impl Identity {
         let wanted = text_of(LAYOUT, cluster, serves);
         for (name, found) in [(COPY, &self.copy), (IDENTITY, &self.text)] {
             if found.as_ref() != Some(&wanted) {
-                write_durably(directory, name, &wanted)?;
+                files::replace(&directory.join(name), wanted.as_bytes(), files::ORDINARY, Writers::One)?;
             }
         }
         Ok(())

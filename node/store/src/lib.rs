@@ -106,7 +106,6 @@ pub use image::Image;
 pub use indexes::{BoxPart, BoxParts, Group, IndexKind, Readable, Summary, TextPart};
 pub use jobs::{Job, PruneStep, Pruning, Written};
 pub use layer::Layer;
-pub use open::write_durably;
 pub use open::{IMAGE_LAYOUTS, LAYOUT};
 pub use options::{Disks, StoreOptions};
 pub use progress::{Clear, ClearedGraphs, Progress, Rules, Unsettled};

@@ -143,13 +143,3 @@ pub(super) fn not_locked(directory: &Path, error: TryLockError) -> OpenError {
 pub(super) fn remove_if_present(directory: &Path) -> io::Result<()> {
     if directory.exists() { fs::remove_dir_all(directory) } else { Ok(()) }
 }
-
-/// Writes a small file in a real directory, atomically and durably.
-pub fn write_durably(directory: &Path, name: &str, text: &str) -> io::Result<()> {
-    let temporary = directory.join(format!("{name}.new"));
-    let mut file = File::create(&temporary)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(temporary, directory.join(name))?;
-    File::open(directory)?.sync_all()
-}

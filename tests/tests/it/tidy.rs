@@ -59,12 +59,13 @@ fn the_checks_find_violations() {
 }
 
 /// The crates of the product, from the ground up. A crate depends only on those of lower floors.
-const FLOORS: [&[&str]; 12] = [
+const FLOORS: [&[&str]; 13] = [
     &["wire/model", "node/cores"],
     &["wire/env", "segments", "node/geo", "node/iri"],
     &["wire", "node/functions"],
     &["certs", "node/disk", "node/rdf", "node/sparql", "node/text"],
-    &["client", "node/quarantine", "node/remote", "node/web"],
+    &["client/core", "node/quarantine", "node/remote", "node/web"],
+    &["client"],
     &["node/control", "node/engine", "node/load", "node/store"],
     &["node/fanout", "node/shacl"],
     &["node/log", "node/view", "node/api", "node/gateway"],
@@ -73,6 +74,13 @@ const FLOORS: [&[&str]; 12] = [
     &["node/cli"],
     &["node"],
 ];
+
+/// The name of a crate, without `beam-`.
+fn crate_name(directory: &str) -> String {
+    let manifest = manifest(directory);
+    let name = manifest.lines().find_map(|line| line.strip_prefix("name = \"beam-"));
+    name.expect("each crate has a name").trim_end_matches('"').to_owned()
+}
 
 fn manifest(directory: &str) -> String {
     fs::read_to_string(root().join(directory).join("Cargo.toml")).unwrap()
@@ -90,10 +98,10 @@ fn dependencies(directory: &str) -> Vec<String> {
 #[test]
 fn crates_depend_only_on_lower_floors() {
     for (floor, directories) in FLOORS.iter().enumerate() {
-        let below: Vec<_> = FLOORS[..floor].concat().iter().filter_map(|lower| lower.rsplit('/').next()).collect();
+        let below: Vec<_> = FLOORS[..floor].concat().iter().map(|lower| crate_name(lower)).collect();
         for directory in *directories {
             for dependency in dependencies(directory) {
-                assert!(below.contains(&dependency.as_str()), "{directory} depends on beam-{dependency}");
+                assert!(below.contains(&dependency), "{directory} depends on beam-{dependency}");
             }
         }
     }

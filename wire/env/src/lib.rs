@@ -14,6 +14,7 @@
 
 mod control;
 mod dns;
+pub mod files;
 mod random;
 pub mod runtime;
 mod sharded;
@@ -36,7 +37,6 @@ pub use sizes::{Size, Sizes};
 pub use sockets::{Sockets, UdpSockets};
 #[allow(deprecated, reason = "released programs use the old name")]
 pub use tasks::Ended;
-#[doc(hidden)]
 pub use tasks::off_network;
 pub use tasks::{Task, TaskExit, Tasks};
 pub use trace::TraceContext;
@@ -291,12 +291,6 @@ impl Env {
         if self.is_simulated() { own() } else { tasks::fork_join(threads, stack_bytes, help, own) }
     }
 
-    /// The number of cores that this process may use. A simulation has one.
-    #[doc(hidden)]
-    pub fn cores(&self) -> usize {
-        if self.is_simulated() { 1 } else { std::thread::available_parallelism().map_or(1, usize::from) }
-    }
-
     /// The job and its outcome are boxed, so that tokio's task is compiled once, and not for each closure of the program.
     fn run_blocking(&self, priority: Priority, job: Job) -> BoxFuture<'_, Outcome> {
         #[cfg(feature = "sim")]
@@ -360,6 +354,15 @@ impl Env {
     /// As [`Env::current`]; none outside of [`Env::scope`].
     pub fn try_current() -> Option<Env> {
         CURRENT.try_with(Env::clone).ok()
+    }
+}
+
+/// Methods of [`Env`] that are not part of the SDK.
+#[easy_ext::ext(EnvInternals)]
+pub impl Env {
+    /// The number of cores that this process may use. A simulation has one.
+    fn cores(&self) -> usize {
+        if self.is_simulated() { 1 } else { std::thread::available_parallelism().map_or(1, usize::from) }
     }
 }
 

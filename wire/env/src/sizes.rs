@@ -202,13 +202,6 @@ impl Sizes {
         self.is_reached(size, count.saturating_sub(1))
     }
 
-    /// A count, or a size if that is smaller. The size then counts as reached.
-    #[inline]
-    #[doc(hidden)]
-    pub fn limit(&self, size: Size, count: usize) -> usize {
-        if self.is_exceeded(size, count) { self.get(size) } else { count }
-    }
-
     /// Notes that work was divided or decided by a size.
     pub fn note_reached(&self, size: Size) {
         let is_reached = &self.0[size as usize].1;
@@ -221,6 +214,16 @@ impl Sizes {
     /// The sizes that no work has reached yet.
     pub fn never_reached(&self) -> Vec<Size> {
         TABLE.iter().map(|(size, ..)| *size).filter(|size| !self.0[*size as usize].1.load(Relaxed)).collect()
+    }
+}
+
+/// Methods of [`Sizes`] that are not part of the SDK.
+#[easy_ext::ext(SizesInternals)]
+pub impl Sizes {
+    /// A count, or a size if that is smaller. The size then counts as reached.
+    #[inline]
+    fn limit(&self, size: Size, count: usize) -> usize {
+        if self.is_exceeded(size, count) { self.get(size) } else { count }
     }
 }
 

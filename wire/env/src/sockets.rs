@@ -47,7 +47,6 @@ impl Sockets for UdpSockets {
 ///
 /// # Errors
 /// That of the operating system.
-#[doc(hidden)]
 pub fn listen_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     let (socket, address) = open(address, Type::STREAM, Protocol::TCP)?;
     // The connections of the last process may still linger.

@@ -111,21 +111,6 @@ impl Tasks {
         self.serve_boxed(name, Box::pin(task))
     }
 
-    /// As [`Tasks::serve`] for a detached task, which begins on the calling thread. If it ends without waiting, nothing is spawned.
-    #[doc(hidden)]
-    pub fn serve_at_once(&self, name: &'static str, mut task: BoxFuture<'static, ()>) {
-        if self.is_killed() {
-            return;
-        }
-        // A task that is spawned is polled again, so this poll needs no waker.
-        let poll = || task.as_mut().poll(&mut Context::from_waker(Waker::noop()));
-        match CURRENT.sync_scope(self.env(), || catch_unwind(AssertUnwindSafe(poll))) {
-            Ok(Poll::Ready(())) => {}
-            Ok(Poll::Pending) => self.serve_boxed(name, task).detach(),
-            Err(panic) => self.caught(name, &*panic),
-        }
-    }
-
     fn env(&self) -> Env {
         Env { inner: self.env.upgrade().expect("the Env exists while its tasks are borrowed") }
     }
@@ -230,10 +215,27 @@ impl Tasks {
     pub fn panics(&self) -> u64 {
         self.shared.state().panics
     }
+}
+
+/// Methods of [`Tasks`] that are not part of the SDK.
+#[easy_ext::ext(TasksInternals)]
+pub impl Tasks {
+    /// As [`Tasks::serve`] for a detached task, which begins on the calling thread. If it ends without waiting, nothing is spawned.
+    fn serve_at_once(&self, name: &'static str, mut task: BoxFuture<'static, ()>) {
+        if self.is_killed() {
+            return;
+        }
+        // A task that is spawned is polled again, so this poll needs no waker.
+        let poll = || task.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        match CURRENT.sync_scope(self.env(), || catch_unwind(AssertUnwindSafe(poll))) {
+            Ok(Poll::Ready(())) => {}
+            Ok(Poll::Pending) => self.serve_boxed(name, task).detach(),
+            Err(panic) => self.caught(name, &*panic),
+        }
+    }
 
     /// Counts and logs a panic that the caller has caught.
-    #[doc(hidden)]
-    pub fn caught(&self, name: &str, panic: &(dyn Any + Send)) {
+    fn caught(&self, name: &str, panic: &(dyn Any + Send)) {
         self.shared.state().panics += 1;
         tracing::error!("{name} panicked: {}", panic_text(panic));
     }

@@ -44,19 +44,6 @@ pub enum GraphPattern {
 }
 
 impl Fact {
-    /// What a view sends from its object space in place of all facts with a predicate and a *frequent* object. Those are
-    /// only in the subject space. No real fact has its subject.
-    #[doc(hidden)]
-    pub fn referral(predicate: TermId, object: TermId) -> Fact {
-        Fact { subject: TermId::DEFAULT_GRAPH, predicate, object, graph: TermId::DEFAULT_GRAPH }
-    }
-
-    /// Whether it is a [referral](Fact::referral).
-    #[doc(hidden)]
-    pub fn is_referral(&self) -> bool {
-        self.subject == TermId::DEFAULT_GRAPH
-    }
-
     /// The point of the fact in a space, which determines its partition.
     ///
     /// # Panics
@@ -67,6 +54,21 @@ impl Fact {
             Space::Object => self.object.point(),
             Space::Term => panic!("the term space has no facts"),
         }
+    }
+}
+
+/// Methods of [`Fact`] that are not part of the SDK.
+#[easy_ext::ext(FactInternals)]
+pub impl Fact {
+    /// What a view sends from its object space in place of all facts with a predicate and a *frequent* object. Those are
+    /// only in the subject space. No real fact has its subject.
+    fn referral(predicate: TermId, object: TermId) -> Fact {
+        Fact { subject: TermId::DEFAULT_GRAPH, predicate, object, graph: TermId::DEFAULT_GRAPH }
+    }
+
+    /// Whether it is a [referral](Fact::referral).
+    fn is_referral(&self) -> bool {
+        self.subject == TermId::DEFAULT_GRAPH
     }
 }
 
@@ -83,19 +85,22 @@ impl GraphPattern {
 }
 
 impl Pattern {
-    /// The part of this pattern that a [referral](Fact::referral) stands for; none if the fact is no referral for it.
-    #[doc(hidden)]
-    pub fn referred(&self, referral: &Fact) -> Option<Pattern> {
-        let concerns_it =
-            referral.is_referral() && Pattern { subject: None, graph: GraphPattern::Any, ..*self }.matches(referral);
-        concerns_it.then_some(Pattern { predicate: Some(referral.predicate), object: Some(referral.object), ..*self })
-    }
-
     /// Whether the pattern matches this fact.
     pub fn matches(&self, fact: &Fact) -> bool {
         self.subject.is_none_or(|s| s == fact.subject)
             && self.predicate.is_none_or(|p| p == fact.predicate)
             && self.object.is_none_or(|o| o == fact.object)
             && self.graph.matches(&fact.graph)
+    }
+}
+
+/// Methods of [`Pattern`] that are not part of the SDK.
+#[easy_ext::ext(PatternInternals)]
+pub impl Pattern {
+    /// The part of this pattern that a [referral](Fact::referral) stands for; none if the fact is no referral for it.
+    fn referred(&self, referral: &Fact) -> Option<Pattern> {
+        let concerns_it =
+            referral.is_referral() && Pattern { subject: None, graph: GraphPattern::Any, ..*self }.matches(referral);
+        concerns_it.then_some(Pattern { predicate: Some(referral.predicate), object: Some(referral.object), ..*self })
     }
 }

@@ -10,7 +10,6 @@ const PANICKED: &str = " panicked";
 const UNWRITTEN: &str = " before it wrote anything";
 const FENCED: &str = "this cluster is fenced, and refuses writes";
 
-#[doc(hidden)]
 impl CallError {
     /// The refusal of a write by a cluster that has a successor.
     pub fn fenced(why: impl std::fmt::Display) -> CallError {

@@ -34,7 +34,6 @@ pub const ALLOW_WARNINGS: &str = "urn:beam:allow-shacl-warnings";
 pub const SKIP_UNUSABLE: &str = "urn:beam:skip-unusable-shapes";
 
 /// The predicates of the settings whose change counts as one of the shapes.
-#[doc(hidden)]
 pub const OF_VALIDATION: [&str; 2] = [ALLOW_WARNINGS, SKIP_UNUSABLE];
 
 /// The predicate of the setting that makes patterns with GeoSPARQL's relations, such as `geo:sfWithin`, compare geometries.
@@ -44,26 +43,21 @@ pub const SPATIAL_RELATIONS: &str = "urn:beam:spatial-relations";
 pub const SPATIAL_INDEX: &str = "urn:beam:spatial-index";
 
 /// The predicate of the setting whose value is the most bytes that one replica of the database may take, as an integer.
-#[doc(hidden)]
 pub const QUOTA: &str = "urn:beam:quota";
 
 /// The quota that a value of [`QUOTA`] states.
-#[doc(hidden)]
 pub fn quota_of(value: &Term) -> Option<u64> {
     let Term::Literal { lexical, .. } = value else { return None };
     lexical.parse().ok()
 }
 
 /// The predicate of the setting whose value is the name of the [`Isolation`] of open transactions that name none.
-#[doc(hidden)]
 pub const ISOLATION: &str = "urn:beam:isolation";
 
 /// The predicate of the setting whose value is the [name](LanguageTags::name) of the case that tags have in responses.
-#[doc(hidden)]
 pub const LANGUAGE_TAGS: &str = "urn:beam:language-tags";
 
 /// The predicate of the setting whose value describes the database to people.
-#[doc(hidden)]
 pub const TITLE: &str = "urn:beam:title";
 
 /// Names the union of all named graphs, as in Apache Jena.
@@ -79,7 +73,6 @@ pub const UNION_DEFAULT_GRAPH: &str = "urn:beam:union-default-graph";
 pub const PREFIX: &str = "urn:beam:prefix:";
 
 /// The predicate that gives the URL of a JSON-LD context its text. Such facts are no part of the settings that each command reads.
-#[doc(hidden)]
 pub const CONTEXT: &str = "urn:beam:context";
 
 /// Loads add no prefixes to a database that has this many. Settings are read by each command, so they must stay small.
@@ -122,12 +115,10 @@ pub static RESERVED: LazyLock<Reserved> = LazyLock::new(|| {
 });
 
 /// The fact that is present while [`ALLOW_WARNINGS`] is on.
-#[doc(hidden)]
 pub static WARNINGS_PASS: LazyLock<Fact> =
     LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(ALLOW_WARNINGS.into())), ..RESERVED.union_is_on });
 
 /// The fact that is present while [`SKIP_UNUSABLE`] is on.
-#[doc(hidden)]
 pub static UNUSABLE_SKIPPED: LazyLock<Fact> =
     LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(SKIP_UNUSABLE.into())), ..RESERVED.union_is_on });
 
@@ -136,7 +127,6 @@ static RELATIONS_ARE_SPATIAL: LazyLock<Fact> =
     LazyLock::new(|| Fact { predicate: TermId::of(&Term::Iri(SPATIAL_RELATIONS.into())), ..RESERVED.union_is_on });
 
 /// Whether writing a fact counts as a change of the shapes in any database.
-#[doc(hidden)]
 pub fn governs_validation(fact: &Fact) -> bool {
     let is_of_validation = || [WARNINGS_PASS.predicate, UNUSABLE_SKIPPED.predicate].contains(&fact.predicate);
     fact.graph == RESERVED.shapes || (fact.graph == RESERVED.settings && is_of_validation())
@@ -218,10 +208,13 @@ impl Ruleset {
             Ruleset::RdfsPlus | Ruleset::Owl => Inference::Owl,
         }
     }
+}
 
+/// Methods of [`Ruleset`] that are not part of the SDK.
+#[easy_ext::ext(RulesetInternals)]
+pub impl Ruleset {
     /// The one that the values of the setting name together.
-    #[doc(hidden)]
-    pub fn of_values(values: &[TermId]) -> Ruleset {
+    fn of_values(values: &[TermId]) -> Ruleset {
         let is_named = |ruleset: &Ruleset| values.contains(&TermId::of(&Term::string(ruleset.name())));
         [Ruleset::RdfsPlus, Ruleset::Owl, Ruleset::Rdfs].into_iter().find(is_named).unwrap_or_default()
     }
@@ -278,16 +271,18 @@ impl Isolation {
             Isolation::ReadCommitted => "read-committed",
         }
     }
+}
 
+/// Methods of [`Isolation`] that are not part of the SDK.
+#[easy_ext::ext(IsolationInternals)]
+pub impl Isolation {
     /// The level that a value of the setting names.
-    #[doc(hidden)]
-    pub fn of_value(value: TermId) -> Isolation {
+    fn of_value(value: TermId) -> Isolation {
         Isolation::ALL.into_iter().find(|level| TermId::of(&Term::string(level.name())) == value).unwrap_or_default()
     }
 
     /// The pattern of the setting.
-    #[doc(hidden)]
-    pub fn pattern() -> Pattern {
+    fn pattern() -> Pattern {
         let (subject, predicate) = (RESERVED.settings, TermId::of(&Term::Iri(ISOLATION.into())));
         Pattern {
             subject: Some(subject),

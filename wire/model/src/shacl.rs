@@ -67,7 +67,6 @@ impl ValidationResult {
 }
 
 /// Whether a severity is `sh:Warning` or `sh:Info`.
-#[doc(hidden)]
 pub fn is_warning(severity: &Term) -> bool {
     matches!(severity, Term::Iri(iri) if matches!(iri.strip_prefix(SH), Some("Warning" | "Info")))
 }

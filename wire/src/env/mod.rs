@@ -4,7 +4,6 @@ pub mod dns;
 
 #[allow(deprecated, reason = "released programs use the old name")]
 pub use beam_env::Ended;
-#[doc(hidden)]
 pub use beam_env::off_network;
 #[cfg(feature = "sim")]
 pub use beam_env::sim;
@@ -12,6 +11,5 @@ pub use beam_env::{
     Control, Dns, DnsError, Env, HostError, Size, Sizes, Sockets, SrvAnswer, SrvTarget, Task, TaskExit, Tasks,
     UdpSockets, Watched,
 };
-#[doc(hidden)]
 pub use beam_env::{SHARDS, Sharded};
-pub use beam_env::{sockets, tasks, wan};
+pub use beam_env::{files, sockets, tasks, wan};

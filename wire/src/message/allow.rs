@@ -19,7 +19,6 @@ pub fn may(caller: &Identity, kind: Kind) -> bool {
 ///
 /// # Errors
 /// [`Code::Denied`], with the reason.
-#[doc(hidden)]
 pub fn check(caller: &Identity, grant: &Grant, kind: Kind) -> Result<(), CallError> {
     let denied =
         |why: &str| CallError::never(Code::Denied, format!("permission denied: {caller} may not call {kind:?}{why}"));

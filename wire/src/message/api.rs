@@ -322,5 +322,4 @@ pub struct ApiLoadReply {
 call!(ApiLoad -> ApiLoadReply);
 
 /// A graph with no more facts is read without a place for downloads, unless its terms are long.
-#[doc(hidden)]
 pub const SMALL_GRAPH_FACTS_MAX: usize = 256;

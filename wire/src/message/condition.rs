@@ -86,24 +86,26 @@ impl Receipt {
         Term::Iri(format!("{SHELF_PREFIX}{shelf}"))
     }
 
+    /// Whether a fact with this predicate is a receipt. Every writer may insert and delete those.
+    pub fn has_predicate(predicate: &Term) -> bool {
+        matches!(predicate, Term::Iri(iri) if iri.starts_with(SHELF_PREFIX))
+    }
+}
+
+/// Methods of [`Receipt`] that are not part of the SDK.
+#[easy_ext::ext(ReceiptInternals)]
+pub impl Receipt {
     /// The shelf for the receipts of a day. Gateways empty it on the second day after.
-    #[doc(hidden)]
-    pub fn shelf_at(unix_time: Duration) -> u8 {
+    fn shelf_at(unix_time: Duration) -> u8 {
         (unix_time.as_secs() / DAY_SECONDS % SHELVES) as u8
     }
 
     /// The first receipt that a transaction inserts.
-    #[doc(hidden)]
-    pub fn inserted_by(Transact { terms, inserts, .. }: &Transact) -> Option<[&Term; 3]> {
+    fn inserted_by(Transact { terms, inserts, .. }: &Transact) -> Option<[&Term; 3]> {
         let graph = Receipt::graph();
         let term = |position: u32| &terms[position as usize];
         let mut receipts = inserts.iter().filter(|fact| Receipt::has_predicate(term(fact.predicate)));
         let receipt = receipts.find(|fact| fact.graph.map(term) == Some(&graph))?;
         Some([receipt.subject, receipt.predicate, receipt.object].map(term))
-    }
-
-    /// Whether a fact with this predicate is a receipt. Every writer may insert and delete those.
-    pub fn has_predicate(predicate: &Term) -> bool {
-        matches!(predicate, Term::Iri(iri) if iri.starts_with(SHELF_PREFIX))
     }
 }

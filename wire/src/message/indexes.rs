@@ -1,5 +1,6 @@
 //! The announcement of indexes of all kinds, and the progress of building them.
 
+use super::request::IndexOptions;
 use super::search::{IndexProgress, Indexes};
 use crate::settings::IndexDefinition;
 use crate::{Name, Version};
@@ -7,17 +8,17 @@ use serde::{Deserialize, Serialize};
 
 /// Tells the views of a node which indexes are defined: only one partition has those facts.
 ///
-/// There is a reply for each index that the node can build. [`ViewIndexes`](super::search::ViewIndexes) does the same for text indexes
-/// alone, and leaves all others as they are.
+/// There is a reply for each index that the node can build.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewAllIndexes {
     /// The version of the definitions. A view ignores them if it knows newer ones.
     pub at: Version,
     /// All definitions.
     pub indexes: Vec<IndexDefinition>,
+    /// Its options.
+    #[serde(skip)]
+    pub options: IndexOptions,
 }
-
-call!(ViewAllIndexes -> BuildProgress);
 
 /// How far a node has built an index of any kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

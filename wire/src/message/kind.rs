@@ -170,13 +170,10 @@ kinds! {
     ViewMarks        = 144, 3, View,                    [Api],            Some(Admin);
     ViewSample       = 155, 3, View,                    [Api],            Some(Admin);
     ViewSearch       = 157, 3, View,                    [Api],            Some(Admin);
-    ViewIndexes      = 158, 3, View,                    [Api],            Some(Admin);
     ViewLastWrite    = 161, 3, View,                    [Api],            Some(Admin);
     ViewEvaluate     = 173, 4, View,                    [Api],            Some(Admin);
     ViewPartial      = 174, 4, View,                    [Api],            Some(Admin);
     ViewCut          = 175, 4, View,                    [View],           Some(Admin);
-    ViewPackedCheckpoint = 176, 4, View,                [View],           Some(Admin);
-    ViewLastFactWrite = 177, 4, View,                   [Api],            Some(Admin);
     ViewSearchWindows = 178, 4, View,                   [Api],            Some(Admin);
     ViewAllIndexes   = 179, 4, View,                    [Api],            Some(Admin);
     ViewDatabases    = 200, 4, View,                    [View, Api],      Some(Admin);
@@ -200,11 +197,9 @@ kinds! {
     ApiVersion       = 134, 3, Api(Admission::Own),     [],               Some(Reader);
     ApiVersionAt     = 146, 3, Api(Admission::Version), [],               Some(Reader);
     ApiPast          = 147, 3, Api(Admission::Status),  [],               Some(Reader);
-    ApiHistory       = 148, 3, Api(Admission::Own),     [],               Some(Reader);
     ApiDifference    = 149, 3, Api(Admission::Own),     [],               Some(Reader);
     // A writer could make the changes of a revert by an update, too.
     ApiRevert        = 150, 3, Api(Admission::Own),     [],               Some(Writer);
-    ApiIndexes       = 159, 3, Api(Admission::Status),  [],               Some(Reader);
     ApiBackupDetails = 169, 4, Api(Admission::Own),     [],               Some(Reader);
     ApiEvaluate      = 170, 4, Api(Admission::Query),   [],               Some(Reader);
     ApiPlan          = 171, 4, Api(Admission::Query),   [],               Some(Reader);
@@ -250,4 +245,9 @@ kinds! {
     LogBackupNote    = 152, 3, Translated,              [],               Some(Admin);
     ApiBackups       = 153, 3, Translated,              [],               Some(Reader);
     ViewLanguages    = 156, 3, Translated,              [Api],            Some(Admin);
+    ViewIndexes      = 158, 3, Translated,              [Api],            Some(Admin);
+    ApiIndexes       = 159, 3, Translated,              [],               Some(Reader);
+    ApiHistory       = 148, 3, Translated,              [],               Some(Reader);
+    ViewPackedCheckpoint = 176, 4, Translated,          [View],           Some(Admin);
+    ViewLastFactWrite = 177, 4, Translated,             [Api],            Some(Admin);
 }

@@ -1,6 +1,7 @@
 //! The history with one row for each load. [`crate::load`] says how the transactions of a load are known.
 
-use super::history::{ApiHistory, TransactionRecord};
+use super::history::{ApiHistory, History, TransactionRecord};
+use super::request::HistoryOptions;
 use crate::{Epoch, LogIndex, Version};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -34,13 +35,16 @@ impl FromStr for LoadId {
     }
 }
 
-/// As [`ApiHistory`], but a load is one row, which is listed at its last transaction.
+/// Lists the transactions that have changed some facts. A load is one row, which is listed at its last transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiHistoryRows {
     /// The versions and the facts. The limit counts rows.
     pub history: ApiHistory,
     /// The loads that get no row, because an earlier page has listed them.
     pub listed: Vec<LoadId>,
+    /// Its options.
+    #[serde(skip)]
+    pub options: HistoryOptions,
 }
 
 /// A page of the history.
@@ -52,7 +56,23 @@ pub struct HistoryRows {
     pub next: Option<HistoryPage>,
 }
 
-call!(ApiHistoryRows -> HistoryRows);
+impl From<History> for HistoryRows {
+    fn from(History { transactions, more_until }: History) -> HistoryRows {
+        HistoryRows {
+            rows: transactions.into_iter().map(|record| HistoryRow { record, load: None }).collect(),
+            next: more_until.map(|until| HistoryPage { until, listed: Vec::new() }),
+        }
+    }
+}
+
+impl From<HistoryRows> for History {
+    fn from(HistoryRows { rows, next }: HistoryRows) -> History {
+        History {
+            transactions: rows.into_iter().map(|row| row.record).collect(),
+            more_until: next.map(|page| page.until),
+        }
+    }
+}
 
 /// A transaction, or all transactions of a load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -33,39 +33,29 @@ pub mod fragment;
 pub mod health;
 pub mod hello;
 pub mod history;
-#[doc(hidden)]
 pub mod indexes;
 pub mod kind;
-#[doc(hidden)]
 pub mod loads;
 pub mod log;
 pub mod metrics;
 pub mod node;
-#[doc(hidden)]
 pub mod notice;
-#[doc(hidden)]
 pub mod open;
 pub mod options;
 pub mod ownership;
 pub mod query;
 pub mod raft;
-#[doc(hidden)]
 pub mod repairs;
 pub mod request;
 pub mod scope;
 pub mod search;
-#[doc(hidden)]
 pub mod space;
-#[doc(hidden)]
 pub mod spatial;
-#[doc(hidden)]
 pub mod split;
 pub mod support;
 pub mod tagged;
-#[doc(hidden)]
 pub mod turn;
 pub mod view;
-#[doc(hidden)]
 pub mod vitals;
 
 use crate::codec::DecodeError;
@@ -84,13 +74,11 @@ pub trait Call: Serialize + DeserializeOwned + Send + Sync + 'static {
     type Reply: Serialize + DeserializeOwned + Send + 'static;
 
     /// The options that differ from their defaults, ascending by tag.
-    #[doc(hidden)]
     fn tagged_options(&self) -> Vec<Tagged> {
         Vec::new()
     }
 
     /// Sets an option. Returns false if the request has none with its tag.
-    #[doc(hidden)]
     fn set_option(&mut self, _option: &Tagged) -> Result<bool, DecodeError> {
         Ok(false)
     }

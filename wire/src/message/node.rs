@@ -20,7 +20,6 @@ call!(NodeRevocations -> NodeRevocationsReply);
 
 /// Passes on renewed certificates. The receiver stores them, uses its own, and passes them on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct NodeRenewals {
     /// The certificates, in DER.
     pub certificates: Vec<Vec<u8>>,
@@ -28,7 +27,6 @@ pub struct NodeRenewals {
 
 /// The receiver has stored the certificates, except those that it refuses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct NodeRenewalsReply {
     /// The reason for each refused certificate. One that is expired, revoked or superseded is dropped without a reason.
     pub refused: Vec<String>,
@@ -38,7 +36,6 @@ call!(NodeRenewals -> NodeRenewalsReply);
 
 /// Asks for the newest certificate with the identity of the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct NodeOwnRenewal {
     /// The public key of the caller. Several keys may have the same identity.
     pub public_key: Vec<u8>,
@@ -46,7 +43,6 @@ pub struct NodeOwnRenewal {
 
 /// The newest certificate that the receiver has for that identity and key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct NodeOwnRenewalReply {
     /// In DER.
     pub certificate: Option<Vec<u8>>,

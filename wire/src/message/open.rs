@@ -29,20 +29,22 @@ pub struct TransactionKey {
 }
 
 impl TransactionKey {
-    /// The key of a transaction that an api node begins at a recent version.
-    #[doc(hidden)]
-    pub fn new(node: Name, began: Version, secret: u128) -> TransactionKey {
-        TransactionKey { node, began, secret }
-    }
-
     /// The api node that holds the transaction.
     pub fn node(&self) -> &Name {
         &self.node
     }
+}
+
+/// Methods of [`TransactionKey`] that are not part of the SDK.
+#[easy_ext::ext(TransactionKeyInternals)]
+pub impl TransactionKey {
+    /// The key of a transaction that an api node begins at a recent version.
+    fn new(node: Name, began: Version, secret: u128) -> TransactionKey {
+        TransactionKey { node, began, secret }
+    }
 
     /// A recent version at the beginning of the transaction. The transaction may read a newer one.
-    #[doc(hidden)]
-    pub fn began(&self) -> Version {
+    fn began(&self) -> Version {
         self.began
     }
 }

@@ -5,7 +5,8 @@ use super::condition::Condition;
 use super::contain::QueryText;
 use super::fragment::{FragmentOptions, FragmentRows};
 use super::history::{ApiDifference, ApiRevert, DifferenceReply, RevertReply};
-use super::loads::LoadId;
+use super::indexes::{BuildProgress, ViewAllIndexes};
+use super::loads::{ApiHistoryRows, HistoryRows, LoadId};
 use super::log::LogTail;
 use super::log::Place;
 use super::open::{ApiBegin, ApiCommit, ApiStep, EditsPiece, Opened, StepReply, TransactionKey};
@@ -13,11 +14,11 @@ use super::query::{AdjacencyLists, Piece, QueryPlan, ResultChunk, Traversal, Wan
 use super::scope::{GraphSet, Scope};
 use super::split::Split;
 use super::tagged::{Tagged, calls_with_options, options};
-use super::view::TermsChunk;
+use super::view::{CheckpointChunk, LastWrite, TermsChunk, ViewLastWrite};
 use super::{Call, Kind};
 use crate::fact::Pattern;
 use crate::settings::Isolation;
-use crate::{LogIndex, Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec};
+use crate::{Epoch, LogIndex, Name, Position, Range, Space, Term, TermId, TransactionId, Version, codec};
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -39,6 +40,10 @@ calls_with_options! {
     ViewPartial: FragmentRequest + PartialOptions -> FragmentReply;
     ViewTraverse: TraverseRequest + TraverseOptions -> AdjacencyLists;
     ViewTerms: TermsRequest + TermsOptions -> TermsChunk;
+    ViewLastWrite: LastWriteRequest + LastWriteOptions -> LastWrite;
+    ViewCheckpoint: CheckpointRequest + CheckpointOptions -> CheckpointChunk;
+    ViewAllIndexes: ViewAllIndexes + IndexOptions -> BuildProgress;
+    ApiHistoryRows: ApiHistoryRows + HistoryOptions -> HistoryRows;
 }
 
 /// Work that reads one version and streams its result. All kinds of it have the same limits, rights and hedges.
@@ -500,10 +505,11 @@ options! {
     }
 }
 
-impl PartialOptions {
+/// Methods of [`PartialOptions`] that are not part of the SDK.
+#[easy_ext::ext(PartialOptionsInternals)]
+pub impl PartialOptions {
     /// Whether a view that knows none of these options returns the same rows.
-    #[doc(hidden)]
-    pub fn are_ignorable(&self) -> bool {
+    fn are_ignorable(&self) -> bool {
         *self == PartialOptions { tenant: self.tenant.clone(), is_set: self.is_set, ..PartialOptions::default() }
     }
 }
@@ -562,3 +568,56 @@ pub struct TermsRequest {
     #[serde(skip)]
     pub options: TermsOptions,
 }
+
+options! {
+    /// The options of a question for the last write.
+    pub struct LastWriteOptions {
+        /// The clear of a graph counts as no write. A view that counts it only makes the caller read again.
+        1 ignorable ignores_clears: bool,
+    }
+}
+
+/// Tells whether what an api node has read at one version still holds at another: [`ViewLastWrite`] with options.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastWriteRequest {
+    /// The question.
+    pub read: ViewLastWrite,
+    /// Its options.
+    #[serde(skip)]
+    pub options: LastWriteOptions,
+}
+
+options! {
+    /// The options of the copy of a checkpoint.
+    pub struct CheckpointOptions {
+        /// Each piece is packed as in a view's files.
+        1 required is_packed: bool,
+    }
+}
+
+/// Returns the newest verdict checkpoint of a view: [`ViewCheckpoint`](super::view::ViewCheckpoint) with options.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckpointRequest {
+    /// The epoch of the caller, if it has one.
+    pub epoch: Option<Epoch>,
+    /// Its options.
+    #[serde(skip)]
+    pub options: CheckpointOptions,
+}
+
+options! {
+    /// The options of an announcement of indexes.
+    pub struct IndexOptions {
+        /// The caller knows only text indexes, so all others stay as they are.
+        1 required has_only_texts: bool,
+    }
+}
+
+options! {
+    /// The options of a page of the history.
+    pub struct HistoryOptions {
+        /// Each transaction has a row of its own, also if it belongs to a load.
+        1 required splits_loads: bool,
+    }
+}
+

@@ -209,7 +209,6 @@ pub struct LastWrite {
 call!(ViewLastWrite -> LastWrite);
 
 /// As [`ViewLastWrite`], but the clear of a graph counts as no write.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewLastFactWrite(pub ViewLastWrite);
 

@@ -51,18 +51,6 @@ impl<C: Call> Caller<C> {
         self.replies.next().await
     }
 
-    /// As [`Caller::next`], without decoding the reply.
-    #[doc(hidden)]
-    pub async fn next_encoded(&mut self) -> Result<Option<bytes::Bytes>, CallError> {
-        self.replies.replies.receive().await
-    }
-
-    /// The bytes of further replies that have been read. While they grow, the peer is alive, however long a reply takes.
-    #[doc(hidden)]
-    pub fn pending_bytes(&self) -> usize {
-        self.replies.replies.pending_bytes()
-    }
-
     /// Sends an item. If the future is cancelled, the item is still sent, before the next one.
     pub fn send(&mut self, item: &C::Item) -> impl Future<Output = Result<(), CallError>> + Send + use<'_, C> {
         self.items.send(item)
@@ -76,6 +64,21 @@ impl<C: Call> Caller<C> {
     /// Splits the call into its two directions.
     pub fn split(self) -> (ItemWriter<C>, ReplyReader<C>) {
         (self.items, self.replies)
+    }
+}
+
+/// Methods of [`Caller`] that are not part of the SDK.
+#[easy_ext::ext(CallerInternals)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl<C: Call> Caller<C> {
+    /// As [`Caller::next`], without decoding the reply.
+    async fn next_encoded(&mut self) -> Result<Option<bytes::Bytes>, CallError> {
+        self.replies.replies.receive().await
+    }
+
+    /// The bytes of further replies that have been read. While they grow, the peer is alive, however long a reply takes.
+    fn pending_bytes(&self) -> usize {
+        self.replies.replies.pending_bytes()
     }
 }
 

@@ -210,15 +210,6 @@ impl Directory {
         services.flat_map(|(_, service)| service.nodes.iter().cloned()).collect()
     }
 
-    /// All nodes, ordered by name. A node with several roles is returned once.
-    #[doc(hidden)]
-    pub fn all_nodes(&self) -> Vec<NodeAddress> {
-        let table = self.known.table();
-        let nodes = table.services.values().flat_map(|service| &service.nodes);
-        let by_name: BTreeMap<_, _> = nodes.map(|node| (&node.node, node)).collect();
-        by_name.into_values().cloned().collect()
-    }
-
     /// The node with this name.
     pub fn find(&self, node: &Name) -> Option<NodeAddress> {
         let table = self.known.table();
@@ -270,6 +261,18 @@ impl Directory {
             }
         };
         Err(DiscoveryError { why: table.services.iter().map(why).collect() })
+    }
+}
+
+/// Methods of [`Directory`] that are not part of the SDK.
+#[easy_ext::ext(DirectoryInternals)]
+pub impl Directory {
+    /// All nodes, ordered by name. A node with several roles is returned once.
+    fn all_nodes(&self) -> Vec<NodeAddress> {
+        let table = self.known.table();
+        let nodes = table.services.values().flat_map(|service| &service.nodes);
+        let by_name: BTreeMap<_, _> = nodes.map(|node| (&node.node, node)).collect();
+        by_name.into_values().cloned().collect()
     }
 }
 

@@ -150,12 +150,6 @@ impl Endpoint {
         self.shared.tls.lock().expect("assigning does not panic").tls.clone()
     }
 
-    /// The databases that the certificate in use grants.
-    #[doc(hidden)]
-    pub fn grant(&self) -> Arc<Grant> {
-        self.shared.tls.lock().expect("assigning does not panic").grant.clone()
-    }
-
     /// Replaces the certificate, the trusted roots and the revocations. Open connections stay, unless the certificate of the peer
     /// would be rejected now.
     ///
@@ -238,6 +232,15 @@ impl Endpoint {
 
     pub(super) async fn accept(&self) -> Option<quinn::Incoming> {
         self.shared.quinn.accept().await
+    }
+}
+
+/// Methods of [`Endpoint`] that are not part of the SDK.
+#[easy_ext::ext(EndpointInternals)]
+pub impl Endpoint {
+    /// The databases that the certificate in use grants.
+    fn grant(&self) -> Arc<Grant> {
+        self.shared.tls.lock().expect("assigning does not panic").grant.clone()
     }
 }
 

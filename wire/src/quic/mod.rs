@@ -20,19 +20,17 @@
 pub mod call;
 mod congestion;
 pub mod directory;
+pub mod dispatch;
 mod duplication;
 pub mod endpoint;
 mod frame;
-#[doc(hidden)]
 pub mod fuzzing;
 pub mod peer;
 pub mod peers;
 mod pipe;
-#[doc(hidden)]
 pub mod principal;
 pub mod serve;
 mod stream;
-#[doc(hidden)]
 pub mod untyped;
 
 pub use call::{CallOptions, Caller, ItemWriter, ReplyReader};

@@ -90,24 +90,6 @@ impl Peer {
         &self.info
     }
 
-    /// The databases that the certificate of the peer grants.
-    #[doc(hidden)]
-    pub fn grant(&self) -> &Arc<Grant> {
-        &self.grant
-    }
-
-    /// The calls and options that the peer serves.
-    #[doc(hidden)]
-    pub fn support(&self) -> &Arc<Support> {
-        &self.support
-    }
-
-    /// The certificate of the peer, as [`CheckAgain`](super::CheckAgain) gets it.
-    #[doc(hidden)]
-    pub fn certificate(&self) -> Option<CertificateDer<'static>> {
-        certificate(self.connection()).ok()
-    }
-
     pub(super) fn shared_info(&self) -> &Arc<PeerInfo> {
         &self.info
     }
@@ -116,24 +98,12 @@ impl Peer {
         &self.connection
     }
 
-    /// The same peer for calls that may be hedged. If it is in this process, it cannot hold up their caller by blocking.
-    #[doc(hidden)]
-    pub fn for_hedged_calls(self) -> Peer {
-        Peer { start: Start::InTask, ..self }
-    }
-
     /// Starts a streaming call.
     ///
     /// # Errors
     /// If the connection is lost or the deadline is exceeded.
     pub async fn call<C: Call>(&self, request: &C, options: CallOptions) -> Result<Caller<C>, CallError> {
         self.open(Encoded::of(request), Caller::<C>::after_request(), options).await.map(Caller::new)
-    }
-
-    /// Starts a call without items, and returns its encoded replies.
-    #[doc(hidden)]
-    pub async fn call_encoded(&self, request: Encoded, deadline: Instant) -> Result<Replies, CallError> {
-        Ok(self.open(request, AfterRequest::Nothing, CallOptions { deadline: Some(deadline) }).await?.1)
     }
 
     /// Starts a call on streams in memory, or else on the connection.
@@ -167,22 +137,6 @@ impl Peer {
         Ok(codec::decode(&self.ask_encoded(Encoded::of(request), deadline).await?)?)
     }
 
-    /// As [`Peer::ask`], on encoded messages.
-    #[doc(hidden)]
-    pub fn ask_encoded(&self, request: Encoded, deadline: Instant) -> BoxFuture<'_, Result<Bytes, CallError>> {
-        Box::pin(async move {
-            let kind = request.kind;
-            let wrong_count =
-                |what| CallError::never(Code::Invalid, format!("the peer sent {what} to {kind:?}, instead of one"));
-            let mut replies = self.call_encoded(request, deadline).await?;
-            let reply = replies.receive().await?.ok_or_else(|| wrong_count("no reply"))?;
-            match replies.receive().await? {
-                None => Ok(reply),
-                Some(_) => Err(wrong_count("more than one reply")),
-            }
-        })
-    }
-
     /// Whether the connection is closed.
     pub fn is_closed(&self) -> bool {
         self.connection.close_reason().is_some()
@@ -209,22 +163,65 @@ impl Peer {
         super::congestion::acknowledged(&self.connection).packets
     }
 
+    /// Closes the connection, which ends all its calls. The peer receives `why`.
+    pub fn close(&self, why: &str) {
+        self.connection.close(reason::DONE, why.as_bytes());
+    }
+}
+
+/// Methods of [`Peer`] that are not part of the SDK.
+#[easy_ext::ext(PeerInternals)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Peer {
+    /// The databases that the certificate of the peer grants.
+    fn grant(&self) -> &Arc<Grant> {
+        &self.grant
+    }
+
+    /// The calls and options that the peer serves.
+    fn support(&self) -> &Arc<Support> {
+        &self.support
+    }
+
+    /// The certificate of the peer, as [`CheckAgain`](super::CheckAgain) gets it.
+    fn certificate(&self) -> Option<CertificateDer<'static>> {
+        certificate(self.connection()).ok()
+    }
+
+    /// The same peer for calls that may be hedged. If it is in this process, it cannot hold up their caller by blocking.
+    fn for_hedged_calls(self) -> Peer {
+        Peer { start: Start::InTask, ..self }
+    }
+
+    /// Starts a call without items, and returns its encoded replies.
+    async fn call_encoded(&self, request: Encoded, deadline: Instant) -> Result<Replies, CallError> {
+        Ok(self.open(request, AfterRequest::Nothing, CallOptions { deadline: Some(deadline) }).await?.1)
+    }
+
+    /// As [`Peer::ask`], on encoded messages.
+    fn ask_encoded(&self, request: Encoded, deadline: Instant) -> BoxFuture<'_, Result<Bytes, CallError>> {
+        Box::pin(async move {
+            let kind = request.kind;
+            let wrong_count =
+                |what| CallError::never(Code::Invalid, format!("the peer sent {what} to {kind:?}, instead of one"));
+            let mut replies = self.call_encoded(request, deadline).await?;
+            let reply = replies.receive().await?.ok_or_else(|| wrong_count("no reply"))?;
+            match replies.receive().await? {
+                None => Ok(reply),
+                Some(_) => Err(wrong_count("more than one reply")),
+            }
+        })
+    }
+
     /// The size of those packets.
-    #[doc(hidden)]
-    pub fn bytes_acknowledged(&self) -> u64 {
+    fn bytes_acknowledged(&self) -> u64 {
         super::congestion::acknowledged(&self.connection).bytes
     }
 
     /// The number of packets that were sent, and of those that were lost. Probes of the path's MTU are not counted as lost.
-    #[doc(hidden)]
-    pub fn packets_sent_and_lost(&self) -> (u64, u64) {
+    fn packets_sent_and_lost(&self) -> (u64, u64) {
         let path = self.connection.stats().path;
         (path.sent_packets, path.lost_packets)
-    }
-
-    /// Closes the connection, which ends all its calls. The peer receives `why`.
-    pub fn close(&self, why: &str) {
-        self.connection.close(reason::DONE, why.as_bytes());
     }
 }
 

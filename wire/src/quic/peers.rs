@@ -142,41 +142,6 @@ impl Peers {
         self.inner.state().failed_dials = directory.failed_dials();
     }
 
-    /// From now on, logs a warning with the reason when attempts to connect to a node have failed for 3 s. The warning
-    /// is repeated every 10 minutes, and the end of the outage is logged, too.
-    #[doc(hidden)]
-    pub fn log_failures(&self) {
-        self.inner.state().outages.get_or_insert_default();
-    }
-
-    /// Checks that a node answers at one of the target's addresses. [`Peers::peer`] does not show that, because it also
-    /// returns a connection to an address that the node had before.
-    ///
-    /// # Errors
-    /// If no node answers there, or another one; or if its host name cannot be resolved now.
-    #[doc(hidden)]
-    pub async fn check_address(&self, target: &Target) -> Result<(), CallError> {
-        let any_node = Target { node: None, datacenter: None, role: None, addresses: self.resolve(target).await? };
-        let peer = self.peer(&any_node, Lane::Calls).await?;
-        let PeerInfo { identity, remote, .. } = peer.info();
-        let other_node = |refusal: Refusal| CallError::elsewhere(Code::Unavailable, format!("{remote}: {refusal}"));
-        target.check(identity).map_err(other_node)
-    }
-
-    /// The addresses of a target, with the IP addresses that its host names have now.
-    ///
-    /// # Errors
-    /// If a host name cannot be resolved.
-    #[doc(hidden)]
-    pub async fn resolve(&self, target: &Target) -> Result<Vec<SocketAddr>, CallError> {
-        let hosts = self.inner.state().hosts.clone();
-        let resolved = hosts.resolve(&self.inner.env, &target.addresses, Fallback::None).await;
-        match resolved.failures.is_empty() {
-            true => Ok(resolved.addresses),
-            false => Err(CallError::elsewhere(Code::Unavailable, resolved.failures.join("; "))),
-        }
-    }
-
     /// Returns a connection to the target: an existing one, or a new one. Concurrent callers share one connection attempt, which
     /// takes at most 2 s per address, and 5 s to resolve a host name.
     ///
@@ -234,13 +199,6 @@ impl Peers {
         let state = self.inner.state();
         let usable = |peer: &&Peer| peer.info().lane == Lane::Calls && !peer.is_closed();
         state.nodes.values().filter_map(|same| same.iter().rev().find(usable).cloned()).collect()
-    }
-
-    /// All connections of clients.
-    #[doc(hidden)]
-    pub fn clients(&self) -> Vec<Peer> {
-        let is_client = |peer: &&Peer| peer.info().identity.client_role().is_some();
-        self.inner.state().connections.values().filter(is_client).cloned().collect()
     }
 
     /// The endpoint.
@@ -482,6 +440,49 @@ impl Peers {
         let call =
             dispatch(env.clone(), service.clone(), peer.shared_info().clone(), peer.grant().clone(), writer, reader);
         env.tasks().serve("quic.call", call).detach();
+    }
+}
+
+/// Methods of [`Peers`] that are not part of the SDK.
+#[easy_ext::ext(PeersInternals)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Peers {
+    /// From now on, logs a warning with the reason when attempts to connect to a node have failed for 3 s. The warning
+    /// is repeated every 10 minutes, and the end of the outage is logged, too.
+    fn log_failures(&self) {
+        self.inner.state().outages.get_or_insert_default();
+    }
+
+    /// Checks that a node answers at one of the target's addresses. [`Peers::peer`] does not show that, because it also
+    /// returns a connection to an address that the node had before.
+    ///
+    /// # Errors
+    /// If no node answers there, or another one; or if its host name cannot be resolved now.
+    async fn check_address(&self, target: &Target) -> Result<(), CallError> {
+        let any_node = Target { node: None, datacenter: None, role: None, addresses: self.resolve(target).await? };
+        let peer = self.peer(&any_node, Lane::Calls).await?;
+        let PeerInfo { identity, remote, .. } = peer.info();
+        let other_node = |refusal: Refusal| CallError::elsewhere(Code::Unavailable, format!("{remote}: {refusal}"));
+        target.check(identity).map_err(other_node)
+    }
+
+    /// The addresses of a target, with the IP addresses that its host names have now.
+    ///
+    /// # Errors
+    /// If a host name cannot be resolved.
+    async fn resolve(&self, target: &Target) -> Result<Vec<SocketAddr>, CallError> {
+        let hosts = self.inner.state().hosts.clone();
+        let resolved = hosts.resolve(&self.inner.env, &target.addresses, Fallback::None).await;
+        match resolved.failures.is_empty() {
+            true => Ok(resolved.addresses),
+            false => Err(CallError::elsewhere(Code::Unavailable, resolved.failures.join("; "))),
+        }
+    }
+
+    /// All connections of clients.
+    fn clients(&self) -> Vec<Peer> {
+        let is_client = |peer: &&Peer| peer.info().identity.client_role().is_some();
+        self.inner.state().connections.values().filter(is_client).cloned().collect()
     }
 }
 

@@ -43,13 +43,11 @@ pub trait Service: Send + Sync + 'static {
     fn hello(&self) -> Hello;
 
     /// The calls that it serves. A service that was written for version 0.1.0 goes on getting those of that version.
-    #[doc(hidden)]
     fn support(&self) -> Support {
         Support::of_released(self.hello().format)
     }
 
     /// Learns of a call that the peer was not permitted to make.
-    #[doc(hidden)]
     fn denied(&self, _peer: &PeerInfo, _error: &CallError) {}
 
     /// Serves a call that the peer is permitted to make. An error is sent to the caller. The future is dropped if the caller
@@ -81,6 +79,8 @@ pub struct Handle<C: Call> {
     pub peer: Arc<PeerInfo>,
     /// The deadline, if any.
     pub deadline: Option<Instant>,
+    /// The trace that the call belongs to.
+    pub trace: TraceContext,
     grant: Arc<Grant>,
     items: ItemReader<C>,
     replies: ReplyWriter<C>,
@@ -100,41 +100,6 @@ pub struct ReplyWriter<C: Call> {
 }
 
 impl Incoming {
-    /// The databases that the caller may use. A node has all.
-    #[doc(hidden)]
-    pub fn grant(&self) -> &Grant {
-        &self.grant
-    }
-
-    /// The same call as today's kind, if its own has been replaced.
-    #[doc(hidden)]
-    pub fn into_current(mut self) -> Result<Incoming, CallError> {
-        if let Some(Translated { request, replies }) = to_current(self.kind, &self.request)? {
-            self.kind = request.kind;
-            self.request = request.bytes();
-            self.writer.translate = replies;
-        }
-        Ok(self)
-    }
-
-    /// A copy of the request; none if it is of another kind, or malformed.
-    #[doc(hidden)]
-    pub fn peek<C: Call>(&self) -> Option<C> {
-        Some(self.peek_in_database()?.request)
-    }
-
-    /// As [`Incoming::peek`], with the database that the request names.
-    #[doc(hidden)]
-    pub fn peek_in_database<C: Call>(&self) -> Option<InDatabase<C>> {
-        (self.kind == C::KIND).then(|| decode_request(&self.request).ok())?
-    }
-
-    /// Whether the caller is a role or a gateway in this process.
-    #[doc(hidden)]
-    pub fn is_from_this_process(&self) -> bool {
-        self.reader.is_in_memory()
-    }
-
     /// Decodes the request.
     ///
     /// # Errors
@@ -148,20 +113,13 @@ impl Incoming {
         Ok(self.with_request(request))
     }
 
-    /// As [`Incoming::open`], which refuses a call that names a database. This returns the database instead, if there is one.
-    #[doc(hidden)]
-    pub fn open_in_database<C: Call>(self) -> Result<(Option<DatabaseKey>, Handle<C>), CallError> {
-        assert_eq!(self.kind, C::KIND, "a call was opened as another kind");
-        let InDatabase { request, database } = decode_request(&self.request)?;
-        Ok((database, self.with_request(request)))
-    }
-
     fn with_request<C: Call>(self, request: C) -> Handle<C> {
         let call = PhantomData;
         Handle {
             request,
             peer: self.peer,
             deadline: self.deadline,
+            trace: self.trace,
             grant: self.grant,
             items: ItemReader { reader: self.reader, ended: false, call },
             replies: ReplyWriter { writer: self.writer, call },
@@ -169,19 +127,48 @@ impl Incoming {
     }
 }
 
-impl<C: Call> Handle<C> {
+/// Methods of [`Incoming`] that are not part of the SDK.
+#[easy_ext::ext(IncomingInternals)]
+pub impl Incoming {
     /// The databases that the caller may use. A node has all.
-    #[doc(hidden)]
-    pub fn grant(&self) -> &Grant {
+    fn grant(&self) -> &Grant {
         &self.grant
     }
 
-    /// See [`Incoming::is_from_this_process`].
-    #[doc(hidden)]
-    pub fn is_from_this_process(&self) -> bool {
-        self.items.reader.is_in_memory()
+    /// The same call as today's kind, if its own has been replaced.
+    fn into_current(mut self) -> Result<Incoming, CallError> {
+        if let Some(Translated { request, replies }) = to_current(self.kind, &self.request)? {
+            self.kind = request.kind;
+            self.request = request.bytes();
+            self.writer.translate = replies;
+        }
+        Ok(self)
     }
 
+    /// A copy of the request; none if it is of another kind, or malformed.
+    fn peek<C: Call>(&self) -> Option<C> {
+        Some(self.peek_in_database()?.request)
+    }
+
+    /// As [`Incoming::peek`], with the database that the request names.
+    fn peek_in_database<C: Call>(&self) -> Option<InDatabase<C>> {
+        (self.kind == C::KIND).then(|| decode_request(&self.request).ok())?
+    }
+
+    /// Whether the caller is a role or a gateway in this process.
+    fn is_from_this_process(&self) -> bool {
+        self.reader.is_in_memory()
+    }
+
+    /// As [`Incoming::open`], which refuses a call that names a database. This returns the database instead, if there is one.
+    fn open_in_database<C: Call>(self) -> Result<(Option<DatabaseKey>, Handle<C>), CallError> {
+        assert_eq!(self.kind, C::KIND, "a call was opened as another kind");
+        let InDatabase { request, database } = decode_request(&self.request)?;
+        Ok((database, self.with_request(request)))
+    }
+}
+
+impl<C: Call> Handle<C> {
     /// The next item; none after the last one. Cancel-safe.
     pub async fn item(&mut self) -> Result<Option<C::Item>, CallError> {
         self.items.item().await
@@ -215,6 +202,20 @@ impl<C: Call> Handle<C> {
     /// Splits the call into its two directions.
     pub fn split(self) -> (ItemReader<C>, ReplyWriter<C>) {
         (self.items, self.replies)
+    }
+}
+
+/// Methods of [`Handle`] that are not part of the SDK.
+#[easy_ext::ext(HandleInternals)]
+pub impl<C: Call> Handle<C> {
+    /// The databases that the caller may use. A node has all.
+    fn grant(&self) -> &Grant {
+        &self.grant
+    }
+
+    /// See [`Incoming::is_from_this_process`].
+    fn is_from_this_process(&self) -> bool {
+        self.items.reader.is_in_memory()
     }
 }
 

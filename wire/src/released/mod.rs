@@ -1,17 +1,19 @@
 //! Translates between today's calls and those of version 0.1.0, which had a new kind for each new field.
 //!
 //! `send` turns a request into one that its peer supports, and `receive` turns the request of such a peer into today's.
-//! Both translate the replies back. No other code makes or serves a kind that has been replaced.
+//! Both translate the replies back, and leave five calls of later versions to `variants`. No other code makes or serves a kind that has been replaced.
 
 mod receive;
 mod send;
 mod template;
 #[cfg(test)]
 mod tests;
+mod variants;
 
 pub(crate) use receive::to_current;
 pub use send::runs_whole_queries;
 pub(crate) use send::to_supported;
+pub use variants::packs_checkpoints;
 pub use template::{axioms_text, validation_text};
 
 use crate::codec::{self, DecodeError};

@@ -1,6 +1,6 @@
 //! Turns the request of a peer of version 0.1.0 into today's.
 
-use super::Translated;
+use super::{Translated, variants};
 use crate::CallError;
 use crate::message::Kind;
 use crate::message::api::{ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch, CountedOutcome};
@@ -102,7 +102,7 @@ pub(crate) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>,
             Translated::with_replies(LogBackupDetails { archived }, without_details)
         }
         Kind::LogBackupNote => Translated::with_replies(backup_update(decode_request(bytes)?), without_details),
-        _ => return Ok(None),
+        _ => return variants::to_current(kind, bytes),
     }))
 }
 

@@ -4,6 +4,7 @@
 //! A request with an option that version 0.1.0 cannot express is refused before it is taken apart.
 
 use super::Translated;
+use super::variants::to_variant;
 use super::{axioms_text, validation_text};
 use crate::message::Kind;
 use crate::message::api::{ApiQuery, ApiRead, ApiTransact, ApiUpdate, ApiWatch, CountedOutcome, WatchReply, Watched};
@@ -46,6 +47,9 @@ pub(crate) fn to_supported(mut request: Encoded, peer: &Support) -> Result<Trans
         return Ok(Translated { request, replies: None });
     }
 
+    if let Some(variant) = to_variant(&request, peer)? {
+        return Ok(variant);
+    }
     let has_options = peer.has(Kind::ApiEvaluate);
     if !has_options
         && request.options.iter().all(|option| has_released_field(kind, option.tag))

@@ -27,5 +27,4 @@ pub use budget::{Budget, BudgetOptions};
 pub use ejector::Ejector;
 pub use health::{HealthOptions, Outcome, SlowOptions};
 pub use latency::{HedgePolicy, Latency, LatencyOptions};
-#[doc(hidden)]
 pub use window::Window;

@@ -35,24 +35,6 @@ impl LiveTopology {
         self.current.update(|current| *current = topology);
     }
 
-    /// The further settings, as they are now.
-    #[doc(hidden)]
-    pub fn additions(&self) -> Additions {
-        self.additions.read(Additions::clone)
-    }
-
-    /// Replaces the further settings.
-    #[doc(hidden)]
-    pub fn set_additions(&self, additions: Additions) {
-        self.additions.update(|current| *current = additions);
-    }
-
-    /// Why the file that this topology follows is not fully in effect.
-    #[doc(hidden)]
-    pub fn unapplied(&self) -> Option<UnappliedTopology> {
-        self.unapplied.read(Option::clone)
-    }
-
     pub(super) fn set_unapplied(&self, unapplied: Option<UnappliedTopology>) {
         self.unapplied.update(|current| *current = unapplied);
     }
@@ -65,6 +47,25 @@ impl LiveTopology {
     /// Waits until it was replaced since a version.
     pub async fn changed_since(&self, version: u64) {
         self.current.changed_since(version).await;
+    }
+}
+
+/// Methods of [`LiveTopology`] that are not part of the SDK.
+#[easy_ext::ext(LiveTopologyInternals)]
+pub impl LiveTopology {
+    /// The further settings, as they are now.
+    fn additions(&self) -> Additions {
+        self.additions.read(Additions::clone)
+    }
+
+    /// Replaces the further settings.
+    fn set_additions(&self, additions: Additions) {
+        self.additions.update(|current| *current = additions);
+    }
+
+    /// Why the file that this topology follows is not fully in effect.
+    fn unapplied(&self) -> Option<UnappliedTopology> {
+        self.unapplied.read(Option::clone)
     }
 }
 

@@ -28,11 +28,9 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-#[doc(hidden)]
 pub use additions::Additions;
 pub use address::{Address, InvalidAddress};
 pub use dns::TopologyDns;
-#[doc(hidden)]
 pub use encoding::read_text;
 pub use fault::{Fault, TopologyError};
 pub use federation::{Credential, Federation};

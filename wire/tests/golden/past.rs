@@ -89,7 +89,7 @@ fn of_loads(samples: &mut Samples) {
     samples.add("one", LoadSpan { after, until });
 
     let history = ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
-    samples.add("one", ApiHistoryRows { history, listed: vec![id] });
+    samples.add("one", ApiHistoryRows { history, listed: vec![id], options: Default::default() });
     let load =
         LoadRecord { id, first: after, transactions: 2, files: vec!["a.nt".into()], file_count: 1, is_exact: true };
     samples.add("one", load.clone());

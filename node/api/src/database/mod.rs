@@ -15,7 +15,7 @@ mod resolve;
 mod serve;
 
 pub(crate) use resolve::{Wanted, did_not_exist};
-pub(crate) use serve::midway;
+pub(crate) use serve::{ATTEMPTS_MAX, midway};
 
 use crate::admit::Limit;
 use crate::settings::Settings;

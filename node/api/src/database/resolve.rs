@@ -96,7 +96,7 @@ impl Databases {
     }
 
     /// The database that a call means, after views have refused the one that was found.
-    pub(super) async fn find_again(
+    pub async fn find_again(
         &self,
         wanted: &Wanted,
         refused: &Arc<Database>,

@@ -1,41 +1,16 @@
-//! Runs a call in the database that it names.
+//! Confirms the database of a call, and words the errors of one that has gone.
 
 use super::{Database, Databases, Wanted};
 use beam_wire::message::Call;
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, Position};
-use futures::future::BoxFuture;
 use std::sync::Arc;
 use tokio::time::Instant;
 
 /// A further attempt needs another drop of the same name, or views that have fallen back behind its creation.
-const ATTEMPTS_MAX: usize = 3;
-
-type Done<'a> = BoxFuture<'a, Result<(), CallError>>;
+pub(crate) const ATTEMPTS_MAX: usize = 3;
 
 impl Databases {
-    /// Runs an operation, and runs it again if it fails with `NoDatabase` and the name now means another database. So the operation
-    /// may return that error only while it has changed nothing and sent no reply. `position` tells what the request reads.
-    pub async fn serve<C: Call>(
-        &self,
-        call: Incoming,
-        deadline: Instant,
-        position: impl FnOnce(&C) -> Position,
-        mut operation: impl for<'a> FnMut(&'a Database, &'a mut Handle<C>) -> Done<'a>,
-    ) -> Result<(), CallError> {
-        let (wanted, mut call) = Wanted::of(call, position)?;
-        let mut database = self.find(&wanted, deadline).await?;
-        for _ in 0..ATTEMPTS_MAX {
-            match operation(&database, &mut call).await {
-                Err(error) if error.code == Code::NoDatabase => {
-                    database = Box::pin(self.find_again(&wanted, &database, deadline)).await?;
-                }
-                outcome => return outcome,
-            }
-        }
-        Err(unsettled(&wanted))
-    }
-
     /// The database of a call that cannot run again, once it is confirmed at the call's position.
     pub async fn confirmed<C: Call>(
         &self,
@@ -58,7 +33,7 @@ impl Databases {
                 confirmed => return confirmed.map(|()| (database, call)),
             }
         }
-        Err(unsettled(&wanted))
+        Err(wanted.unsettled())
     }
 }
 
@@ -81,7 +56,10 @@ pub(crate) fn midway(error: CallError) -> CallError {
     }
 }
 
-fn unsettled(wanted: &Wanted) -> CallError {
-    let message = format!("database `{}` was just created, and not all views have it yet", wanted.name);
-    CallError::later(Code::Unavailable, 100, message)
+impl Wanted {
+    /// The error of a call whose name has meant another database at each attempt.
+    pub fn unsettled(&self) -> CallError {
+        let message = format!("database `{}` was just created, and not all views have it yet", self.name);
+        CallError::later(Code::Unavailable, 100, message)
+    }
 }

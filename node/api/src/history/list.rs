@@ -10,9 +10,8 @@ use tokio::time::Instant;
 const WINDOW_GROWTH: u64 = 8;
 
 impl Past {
-    /// Answers [`ApiHistory`].
-    pub(crate) async fn list(&self, request: &ApiHistory, deadline: Instant) -> Result<History, CallError> {
-        let _admitted = self.limit.enter()?;
+    /// Lists each transaction by itself.
+    pub(super) async fn list(&self, request: &ApiHistory, deadline: Instant) -> Result<History, CallError> {
         let span = self.listed_span(request, deadline).await?;
         let (at, limit) = (span.at, request.limit);
         let mut effects = self.effects(span, limit + 1, deadline).await?;

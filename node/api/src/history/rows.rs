@@ -40,6 +40,9 @@ impl Past {
     /// Answers [`ApiHistoryRows`].
     pub(crate) async fn rows(&self, request: &ApiHistoryRows, deadline: Instant) -> Result<HistoryRows, CallError> {
         let _admitted = self.limit.enter()?;
+        if request.options.splits_loads {
+            return self.list(&request.history, deadline).await.map(HistoryRows::from);
+        }
         if request.listed.len() > HISTORY_MAX as usize {
             return Err(CallError::never(Code::TooLarge, format!("a page names at most {HISTORY_MAX} loads")));
         }

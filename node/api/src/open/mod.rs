@@ -19,7 +19,7 @@
 mod commit;
 mod list;
 mod read;
-mod serve;
+pub(crate) mod serve;
 mod step;
 
 pub(crate) use read::Reading;

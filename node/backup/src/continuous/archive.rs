@@ -11,7 +11,7 @@ use super::uploads::Uploads;
 use super::writer::WriterOptions;
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
-use crate::database::Source;
+use crate::Source;
 use beam_log::is_setback;
 use beam_remote::copy::replicas::usable;
 use beam_remote::log::Reader;

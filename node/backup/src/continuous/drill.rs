@@ -13,7 +13,7 @@ use super::replay::{Feed, first_needed, stretches_of};
 use super::restore::{ViewTarget, fetch_image, pinned, remove};
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
-use crate::database::Source;
+use crate::Source;
 use beam_control::verify::compare::{ViewChecksums, compare};
 use beam_remote::log::RemoteLog;
 use beam_remote::view::{Asking, Views};

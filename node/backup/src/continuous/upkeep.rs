@@ -134,7 +134,7 @@ impl<'a, V: Views> Upkeep<'a, V> {
     async fn finished_erasure(&self) -> Option<LogIndex> {
         let Writer { env, source, .. } = *self.writer;
         let erasure = self.progress.state.read(|state| state.erasure)?;
-        crate::write::first(env, &source.log, source.idle).await.is_ok_and(|first| first > erasure).then_some(erasure)
+        crate::directory::write::first(env, &source.log, source.idle).await.is_ok_and(|first| first > erasure).then_some(erasure)
     }
 
     /// Returns whether a drill has failed, or passed again, since the last call.

@@ -12,7 +12,7 @@ use super::progress::{Progress, Work};
 use super::upkeep::Upkeep;
 use super::{ContinuousError, Result, now};
 use crate::bucket::Bucket;
-use crate::database::Source;
+use crate::Source;
 use beam_remote::view::Views;
 use beam_wire::env::Env;
 use beam_wire::resilience::Backoff;

@@ -5,7 +5,8 @@ use flate2::write::GzEncoder;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
-use tempfile::NamedTempFile;
+use beam_wire::env::files::{self, Draft, Writers};
+use std::os::unix::fs::PermissionsExt;
 
 /// Facts are written in small pieces.
 const BUFFER_BYTES: usize = 256 << 10;
@@ -23,7 +24,7 @@ enum Destination {
     /// Stdout, a pipe or a device.
     Stream(Box<dyn Write + Send>),
     /// A file in the same directory, to be renamed.
-    File { unfinished: NamedTempFile, path: PathBuf },
+    File(Draft),
 }
 
 impl Output {
@@ -65,11 +66,7 @@ impl Output {
         };
         match destination {
             Destination::Stream(mut stream) => stream.flush(),
-            Destination::File { unfinished, path } => {
-                unfinished.as_file().sync_all()?;
-                unfinished.persist(&path)?;
-                File::open(directory_of(&path))?.sync_all()
-            }
+            Destination::File(draft) => draft.commit(),
         }
     }
 }
@@ -85,36 +82,23 @@ impl Destination {
         if existing.as_ref().is_some_and(|existing| !existing.is_file()) {
             return Ok(Destination::Stream(Box::new(File::options().write(true).open(path)?)));
         }
-        let mut name = std::ffi::OsString::from(".");
-        name.push(path.file_name().unwrap_or_default());
-        name.push(".");
-        let mut unfinished = tempfile::Builder::new();
-        unfinished.prefix(&name).suffix(".unfinished").permissions(match existing {
-            Some(existing) => existing.permissions(),
-            // As for any new file, without what the umask denies.
-            None => std::os::unix::fs::PermissionsExt::from_mode(0o666),
-        });
-        let unfinished = unfinished.tempfile_in(directory_of(&path))?;
-        Ok(Destination::File { unfinished, path })
+        let mode = existing.map_or(files::ORDINARY, |existing| existing.permissions().mode());
+        Ok(Destination::File(Draft::create(&path, mode, Writers::Several)?))
     }
-}
-
-pub(super) fn directory_of(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 impl Write for Destination {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
             Destination::Stream(stream) => stream.write(bytes),
-            Destination::File { unfinished, .. } => unfinished.write(bytes),
+            Destination::File(draft) => draft.write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
             Destination::Stream(stream) => stream.flush(),
-            Destination::File { unfinished, .. } => unfinished.flush(),
+            Destination::File(draft) => draft.flush(),
         }
     }
 }

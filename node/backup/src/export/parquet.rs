@@ -4,7 +4,7 @@
 //! complete. `docs/data/load.md` describes the columns.
 
 use super::FactWriter;
-use super::output::directory_of;
+use beam_wire::env::files::{directory_of, sync_directory};
 use beam_functions::Value;
 use beam_rdf::quads::QuadsError;
 use beam_rdf::write::text;
@@ -108,10 +108,10 @@ impl ParquetDirectory {
         }
         writers.iter_mut().try_for_each(ParquetWriter::end_file)?;
 
-        File::open(self.unfinished.path())?.sync_all()?;
+        sync_directory(self.unfinished.path())?;
         fs::rename(self.unfinished.path(), &self.path)?;
         self.unfinished.disable_cleanup(true);
-        File::open(directory_of(&self.path))?.sync_all()
+        sync_directory(directory_of(&self.path))
     }
 }
 

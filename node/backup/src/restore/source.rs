@@ -1,6 +1,6 @@
 //! The backup that a node restores: a continuous one, or one in a directory.
 
-use super::directory::DirectoryBackup;
+use crate::directory::DirectoryBackup;
 use super::{Consent, Progress, Relation, Restored, Target};
 use crate::bucket::Bucket;
 use crate::continuous::ContinuousError;

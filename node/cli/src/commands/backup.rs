@@ -16,7 +16,7 @@ use anyhow::{Context, Result, bail, ensure};
 use beam_backup::bucket::{Bucket, Keys};
 use beam_backup::continuous::drill::{self, Scratch};
 use beam_backup::continuous::prune;
-use beam_backup::database::Source;
+use beam_backup::Source;
 use beam_control::partitions::describe;
 use beam_load::plural::count;
 use beam_remote::view::RemoteViews;

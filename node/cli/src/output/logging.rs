@@ -20,10 +20,16 @@ const MOVED: &[(&str, &[&str])] = &[
     ("api::lookup", &["beam_fanout::lookup"]),
     ("api", &["beam_api", "beam_fanout"]),
     ("backup", &["beam_backup"]),
+    ("cli", &["beam_cli::commands"]),
+    ("demo", &["beam_cli::demo"]),
+    ("discovery", &["beam_server::discovery"]),
     ("disk", &["beam_disk"]),
     ("export", &["beam_backup::export", "beam_fanout::snapshot"]),
     ("http", &["beam_gateway"]),
+    ("load", &["beam_load"]),
+    ("local", &["beam_server::local"]),
     ("log", &["beam_log"]),
+    ("node", &["beam_server::node"]),
     ("quarantine", &["beam_quarantine"]),
     ("query", &["beam_engine", "beam_shacl"]),
     ("rdf", &["beam_rdf"]),
@@ -32,6 +38,7 @@ const MOVED: &[(&str, &[&str])] = &[
     ("repartition", &["beam_control::repartition"]),
     ("telemetry", &["beam_control::telemetry"]),
     ("truncation", &["beam_control::truncation"]),
+    ("trust", &["beam_server::trust"]),
     ("upgrade", &["beam_control::upgrade"]),
     ("verify", &["beam_control::verify"]),
     ("view::bootstrap", &["beam_view::bootstrap", "beam_remote::copy"]),
@@ -102,7 +109,11 @@ fn translated(filter: &str) -> String {
 
 fn moved_targets(target: &str) -> Vec<String> {
     if target == "beam_node" {
-        let crate_of = |target: &&str| target.split("::").take(1).collect();
+        // A target is a prefix, and `beam_cli` alone would also select the SDK.
+        let crate_of = |target: &&str| match target.split("::").next() {
+            Some("beam_cli") | None => target.to_string(),
+            Some(name) => name.to_owned(),
+        };
         let crates: BTreeSet<String> = MOVED.iter().flat_map(|(_, now)| *now).map(crate_of).collect();
         return crates.into_iter().collect();
     }

@@ -28,7 +28,7 @@ fn name(kind: Kind) -> Option<&'static str> {
         Kind::ApiEvaluate => "query",
         Kind::ApiModify | Kind::ApiAddPrefixes => "update",
         Kind::ApiTransact => "transact",
-        Kind::ApiHistory | Kind::ApiHistoryRows | Kind::ApiFindLoad | Kind::ApiDifference => "history",
+        Kind::ApiHistoryRows | Kind::ApiFindLoad | Kind::ApiDifference => "history",
         Kind::ApiRevert => "revert",
         Kind::ApiGraph => "graph",
         Kind::ViewLookup
@@ -37,7 +37,6 @@ fn name(kind: Kind) -> Option<&'static str> {
         | Kind::ViewPartial
         | Kind::ViewSample
         | Kind::ViewLastWrite
-        | Kind::ViewLastFactWrite
         | Kind::ViewSearch
         | Kind::ViewSearchWindows
         | Kind::ViewScan

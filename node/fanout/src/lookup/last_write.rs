@@ -5,62 +5,35 @@ use crate::{Question, Topic};
 use beam_engine::Clears;
 use beam_remote::view::{Asking, View};
 use beam_wire::message::Kind;
-use beam_wire::message::view::{LastWrite, ViewLastFactWrite, ViewLastWrite};
+use beam_wire::message::request::{LastWriteOptions, LastWriteRequest};
+use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::{CallError, Code, Range};
 
 impl Lookups<'_> {
-    pub(super) async fn ask_for_last_write(
-        &self,
-        request: ViewLastWrite,
-        clears: Clears,
-    ) -> Result<LastWrite, CallError> {
-        let is_supported = || self.fanout.views().table().iter().all(|view| view.supports(Kind::ViewLastFactWrite));
-        let mut answer = match clears == Clears::AreIgnored && is_supported() {
-            true => self.fanout.ask(&ViewLastFactWrite(request), self.deadline, &self.tally).await?,
-            false => self.fanout.ask(&request, self.deadline, &self.tally).await?,
-        };
+    pub(super) async fn ask_for_last_write(&self, read: ViewLastWrite, clears: Clears) -> Result<LastWrite, CallError> {
+        let request = LastWriteRequest { read, options: LastWriteOptions { ignores_clears: clears == Clears::AreIgnored } };
+        let mut answer = self.fanout.ask(&request, self.deadline, &self.tally).await?;
         answer.found.pop().ok_or_else(|| CallError::elsewhere(Code::Internal, "the view named no last write"))
     }
 }
 
-impl Question for ViewLastWrite {
-    type Call = ViewLastWrite;
+impl Question for LastWriteRequest {
+    type Call = LastWriteRequest;
     type Found = LastWrite;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Verdict, at: self.at, space: None, wanted: &[Range::ALL] }
+        Topic { asking: Asking::Verdict, at: self.read.at, space: None, wanted: &[Range::ALL] }
     }
 
     fn accepts(&self, view: &View) -> bool {
         view.supports(Kind::ViewLastWrite)
     }
 
-    fn request(&self, _: Range) -> ViewLastWrite {
+    fn request(&self, _: Range) -> LastWriteRequest {
         self.clone()
     }
 
-    fn take(&self, _: &ViewLastWrite, reply: LastWrite) -> Result<Vec<LastWrite>, CallError> {
-        Ok(vec![reply])
-    }
-}
-
-impl Question for ViewLastFactWrite {
-    type Call = ViewLastFactWrite;
-    type Found = LastWrite;
-
-    fn topic(&self) -> Topic<'_> {
-        self.0.topic()
-    }
-
-    fn accepts(&self, view: &View) -> bool {
-        view.supports(Kind::ViewLastFactWrite)
-    }
-
-    fn request(&self, _: Range) -> ViewLastFactWrite {
-        self.clone()
-    }
-
-    fn take(&self, _: &ViewLastFactWrite, reply: LastWrite) -> Result<Vec<LastWrite>, CallError> {
+    fn take(&self, _: &LastWriteRequest, reply: LastWrite) -> Result<Vec<LastWrite>, CallError> {
         Ok(vec![reply])
     }
 }

@@ -3,6 +3,7 @@
 //! The provider may be in the datacenter that is lost. So a request with a known key never waits for it, and the last keys are kept
 //! for a day, also in a file for the next start.
 
+use beam_wire::env::files::{self, Writers};
 use super::jwt::{Jwt, Keys};
 use crate::http::problem::Problem;
 use crate::tokens::{self, check_provider_url};
@@ -222,13 +223,8 @@ impl Known {
 
 impl Documents {
     fn write(&self, file: &Path) -> io::Result<()> {
-        let directory = file.parent().unwrap_or(file);
-        std::fs::create_dir_all(directory)?;
-        let mut draft = tempfile::NamedTempFile::new_in(directory)?;
-        draft.write_all(&serde_json::to_vec(self)?)?;
-        draft.as_file().sync_all()?;
-        draft.persist(file)?;
-        Ok(())
+        std::fs::create_dir_all(files::directory_of(file))?;
+        files::replace(file, &serde_json::to_vec(self)?, files::PRIVATE, Writers::Several)
     }
 }
 

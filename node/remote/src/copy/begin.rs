@@ -1,5 +1,7 @@
 //! Begins a copy: chooses the version, and copies the verdict checkpoint from which the log is followed later.
 
+use beam_wire::message::request::{CheckpointOptions, CheckpointRequest};
+use beam_wire::released::packs_checkpoints;
 use super::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
 use super::progress::Unfinished;
 use super::replicas::{hold_all, parts, usable, with_checkpoint};
@@ -8,7 +10,7 @@ use crate::view::{Asking, View, Views};
 use beam_segments::Packed;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
-use beam_wire::message::view::{CheckpointChunk, Served, ViewCheckpoint, ViewPackedCheckpoint};
+use beam_wire::message::view::{CheckpointChunk, Served};
 use beam_wire::{CallError, Code, LogIndex, Name, Version};
 use futures::StreamExt;
 use futures::stream::BoxStream;
@@ -120,12 +122,10 @@ fn checkpoint_chunks(
     source: &View,
     deadline: Instant,
 ) -> BoxStream<'static, Result<CheckpointChunk, CallError>> {
-    let epoch = source.status.epoch;
-    if !source.supports(Kind::ViewPackedCheckpoint) {
-        return views.call(source, Asking::Copy, ViewCheckpoint { epoch }, deadline);
-    }
-    let chunks = views.call(source, Asking::Copy, ViewPackedCheckpoint { epoch }, deadline);
-    chunks.map(|chunk| unpacked(chunk?)).boxed()
+    let is_packed = packs_checkpoints(&source.record.support());
+    let request = CheckpointRequest { epoch: source.status.epoch, options: CheckpointOptions { is_packed } };
+    let chunks = views.call(source, Asking::Copy, request, deadline);
+    if is_packed { chunks.map(|chunk| unpacked(chunk?)).boxed() } else { chunks }
 }
 
 fn unpacked(mut chunk: CheckpointChunk) -> Result<CheckpointChunk, CallError> {

@@ -2,6 +2,7 @@
 //!
 //! None of them has a zone, so their nodes are found without DNS.
 
+use beam_wire::env::files::{self, Writers};
 use super::ports::lasting_ports;
 use anyhow::{Context, Result, ensure};
 use beam_wire::topology::{Address, Node, Topology};
@@ -114,14 +115,8 @@ pub fn write_example(file: &Path) -> Result<Topology> {
 pub fn write(file: &Path, text: &str) -> Result<Topology> {
     let topology = Topology::parse(text, "the new topology")?;
     let replace = || -> io::Result<()> {
-        let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        fs::create_dir_all(folder)?;
-        let draft = file.with_extension("toml.new");
-        let mut written = File::create(&draft)?;
-        written.write_all(text.as_bytes())?;
-        written.sync_all()?;
-        fs::rename(draft, file)?;
-        File::open(folder)?.sync_all()
+        fs::create_dir_all(files::directory_of(file))?;
+        files::replace(file, text.as_bytes(), files::ORDINARY, Writers::One)
     };
     replace().with_context(|| format!("cannot write {}", file.display()))?;
     Ok(topology)

@@ -6,7 +6,7 @@ use beam_control::telemetry::calls::{CANCELLED, OK};
 use beam_wire::message::Call;
 use beam_wire::message::api::{ApiCommitted, ApiGraph};
 use beam_wire::message::database::{ApiChangeDatabase, DatabaseChange, DatabaseKey};
-use beam_wire::message::history::{ApiHistory, ApiPast};
+use beam_wire::message::history::ApiPast;
 use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep};
@@ -15,7 +15,6 @@ use beam_wire::message::request::VersionRequest;
 use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, WatchRequest,
 };
-use beam_wire::message::search::ApiIndexes;
 use beam_wire::message::space::ApiSize;
 use beam_wire::quic::{Incoming, PeerInfo};
 use beam_wire::{CallError, DatabaseName, Name};
@@ -104,11 +103,9 @@ fn describe(line: &Line, call: &Incoming) {
         in_database::<ApiAddPrefixes>(line, call);
         in_database::<VersionRequest>(line, call);
         in_database::<ApiPast>(line, call);
-        in_database::<ApiHistory>(line, call);
         in_database::<ApiHistoryRows>(line, call);
         in_database::<ApiFindLoad>(line, call);
         in_database::<DifferenceRequest>(line, call);
-        in_database::<ApiIndexes>(line, call);
         in_database::<ApiAllIndexes>(line, call);
         in_database::<ApiSize>(line, call);
     }

@@ -1,5 +1,6 @@
 //! Copies from views of any partitioning that come and go, against the model.
 
+use beam_wire::message::request::CheckpointRequest;
 use super::shared_scan::{SharedScan, Subscription};
 use super::slice::Wanted;
 use crate::StoreTarget;
@@ -117,11 +118,9 @@ impl Source {
             return stream::iter(block.map(|block| encode(&block))).boxed();
         }
         let at = checkpoint::version(&self.store.snapshot()).unwrap().unwrap();
-        let pieces = match request.kind {
-            Kind::ViewPackedCheckpoint => {
-                self.store.snapshot().checkpoint_pieces(&[]).packed_chunk(usize::MAX).unwrap()
-            }
-            _ => self.pieces(),
+        let pieces = match request.decode::<CheckpointRequest>().unwrap().options.is_packed {
+            true => self.store.snapshot().checkpoint_pieces(&[]).packed_chunk(usize::MAX).unwrap(),
+            false => self.pieces(),
         };
         let chunks: Vec<_> = pieces.chunks(2).map(|pieces| pieces.to_vec()).collect();
         let chunk = move |pieces| encode(&CheckpointChunk { at, pieces });

@@ -5,8 +5,9 @@
 //! the views. It is written before a view drains, and after a new one has started. A directory that it does not list is
 //! left over from an interrupted change, and is removed at the next start.
 
+use beam_wire::env::files::{self, Writers};
 use beam_store::Identity;
-use beam_store::{OpenError, write_durably};
+use beam_store::OpenError;
 use beam_wire::message::view::{RANGES_MAX, Served};
 use beam_wire::{CallError, Code};
 use serde::{Deserialize, Serialize};
@@ -159,7 +160,7 @@ impl Holdings {
         let text = serde_json::to_string_pretty(self).expect("it is plain data");
         let io = |why| OpenError::Io { directory: directory.join(FILE), why };
         std::fs::create_dir_all(directory).map_err(io)?;
-        write_durably(directory, FILE, &text).map_err(io)
+        files::replace(&directory.join(FILE), text.as_bytes(), files::ORDINARY, Writers::One).map_err(io)
     }
 
     /// The directory of a view.

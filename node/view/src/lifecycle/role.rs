@@ -4,6 +4,7 @@
 //! answer it best. Operators add and drop views; [`Holdings`] keeps the list on disk, so that a restart brings the same
 //! views back. A spare holds no view until it takes over.
 
+use beam_wire::quic::dispatch::Reply;
 use super::holdings::Holdings;
 use super::instance::Instance;
 use super::options::{ClusterContext, ViewOptions};
@@ -44,7 +45,7 @@ const CHECKPOINT_WITHIN: Duration = Duration::from_secs(5);
 
 /// The view role of a node. It stops when it is dropped.
 pub struct ViewRole {
-    env: Env,
+    pub(crate) env: Env,
     /// The options from the topology, with the view directory of the node.
     options: ViewOptions,
     cluster: ClusterContext,
@@ -142,42 +143,36 @@ impl ViewRole {
     /// Answers a call of a kind that belongs to views.
     pub fn serve(self: &Arc<Self>, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         let role = self.clone();
-        match call.kind {
-            Kind::ViewInstances => async move { role.report(call.open()?).await }.boxed(),
-            Kind::ViewProblems => async move { call.open::<ViewProblems>()?.reply(&role.problems()).await }.boxed(),
-            Kind::ViewRules if self.is_free() => {
-                let nothing_read = ViewRulesReply { at: LogIndex(0), format: None };
-                async move { call.open::<ViewRules>()?.reply(&nothing_read).await }.boxed()
-            }
-            Kind::ViewSave => async move {
-                let mut call: Handle<ViewSave> = call.open()?;
-                let statuses: Vec<_> = role.instances().values().map(|view| view.shared_status().clone()).collect();
-                join_all(statuses.iter().map(|status| status.ask_for_checkpoint(&role.env, CHECKPOINT_WITHIN))).await;
-                call.reply(&()).await
-            }
-            .boxed(),
-            Kind::ViewHold => async move {
-                let mut call: Handle<ViewHold> = call.open()?;
-                let (holder, serves, (send, started)) = (role.clone(), call.request.serves.clone(), oneshot::channel());
-                // In a task of its own: the client may disconnect, and a change that has begun must still be finished.
-                let holding = async move {
-                    let _ = send.send(holder.hold(serves).await);
-                };
-                role.env.tasks().serve("view.hold", holding).detach();
-                let panicked =
-                    |_| CallError::later(Code::Internal, 1000, "starting the view failed: see the log of this node");
-                started.await.map_err(panicked)??;
-                call.reply(&role.reply(true).await).await
-            }
-            .boxed(),
-            Kind::ViewDrop => async move {
-                let mut call: Handle<ViewDrop> = call.open()?;
-                role.drop(call.request.serves.clone()).await?;
-                call.reply(&role.reply(true).await).await
-            }
-            .boxed(),
-            _ => serve::serve(self.env.clone(), self.instances().into_values().collect(), call).boxed(),
-        }
+        async move { serve::serve(&role, call).await }.boxed()
+    }
+
+    /// The views that the node has now.
+    pub(crate) fn views(&self) -> Vec<Arc<Instance>> {
+        self.instances().into_values().collect()
+    }
+
+    pub(crate) async fn serve_save(self: &Arc<Self>, _: &mut Handle<ViewSave>) -> Reply<ViewSave> {
+        let statuses: Vec<_> = self.instances().values().map(|view| view.shared_status().clone()).collect();
+        join_all(statuses.iter().map(|status| status.ask_for_checkpoint(&self.env, CHECKPOINT_WITHIN))).await;
+        Ok(())
+    }
+
+    pub(crate) async fn serve_hold(self: &Arc<Self>, call: &mut Handle<ViewHold>) -> Reply<ViewHold> {
+        let (holder, serves, (send, started)) = (self.clone(), call.request.serves.clone(), oneshot::channel());
+        // In a task of its own: the client may disconnect, and a change that has begun must still be finished.
+        let holding = async move {
+            let _ = send.send(holder.hold(serves).await);
+        };
+        self.env.tasks().serve("view.hold", holding).detach();
+
+        let panicked = |_| CallError::later(Code::Internal, 1000, "starting the view failed: see the log of this node");
+        started.await.map_err(panicked)??;
+        Ok(self.reply(true).await)
+    }
+
+    pub(crate) async fn serve_drop(self: &Arc<Self>, call: &mut Handle<ViewDrop>) -> Reply<ViewDrop> {
+        self.drop(call.request.serves.clone()).await?;
+        Ok(self.reply(true).await)
     }
 
     /// All ranges that it holds, except for those of draining views.
@@ -214,7 +209,7 @@ impl ViewRole {
     }
 
     /// Reports the state of all views; with `watch`, again whenever it changes.
-    async fn report(self: Arc<Self>, mut call: Handle<ViewInstances>) -> Result<(), CallError> {
+    pub(crate) async fn report(self: Arc<Self>, mut call: Handle<ViewInstances>) -> Result<(), CallError> {
         let watch = call.request.watch;
         loop {
             let version = self.instances.version();

@@ -11,6 +11,9 @@ use tokio::time::Instant;
 
 impl ViewService {
     pub(super) async fn difference(self, mut call: Handle<ViewDifference>) -> Result<(), CallError> {
+        if call.request.limit == 0 {
+            return Ok(());
+        }
         let (request, store) = (call.request.clone(), self.store.clone());
         self.wait_for_span(&request.span, call.deadline).await?;
         if request.from.is_some() {

@@ -94,7 +94,8 @@ impl Cursors {
 }
 
 impl ViewService {
-    pub(super) async fn query(self, mut call: Handle<ViewEvaluate>, trace: u128) -> Result<(), CallError> {
+    pub(super) async fn query(self, mut call: Handle<ViewEvaluate>) -> Result<(), CallError> {
+        let trace = call.trace.trace;
         let ViewEvaluate { body, at, wanted, repeatable, options: mut asked } = call.request.clone();
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
         let text = in_database(request_text(&body, &asked), self.store.database());
@@ -209,7 +210,8 @@ impl ViewService {
         Ok(())
     }
 
-    pub(super) async fn fragment(self, mut call: Handle<FragmentRequest>, trace: u128) -> Result<(), CallError> {
+    pub(super) async fn fragment(self, mut call: Handle<FragmentRequest>) -> Result<(), CallError> {
+        let trace = call.trace.trace;
         let request = call.request.clone();
         let FragmentRequest { at, range, fragment: ref piece, ref query, memory_bytes, .. } = request;
         self.guard.quarantine.check(query.fingerprint).await?;

@@ -7,7 +7,7 @@ use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
 use beam_store::{CheckpointPieces, StorageError};
 use beam_wire::database::DATABASES_FORMAT;
-use beam_wire::message::Call;
+use beam_wire::message::request::CheckpointRequest;
 use beam_wire::message::view::{CheckpointChunk, INTERVALS_MAX, ViewCopy};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Epoch, Version};
@@ -16,7 +16,6 @@ use bytes::Bytes;
 /// The size of a chunk of a checkpoint without its last piece.
 const CHUNK_BYTES: usize = 200 << 10;
 
-type NextChunk = fn(&mut CheckpointPieces, usize) -> Result<Vec<(Bytes, Bytes)>, StorageError>;
 
 impl ViewService {
     /// Sends records as they were at a version, and keeps that version readable meanwhile.
@@ -49,13 +48,9 @@ impl ViewService {
         Ok(())
     }
 
-    /// Sends the newest verdict checkpoint, in the chunks that `next_chunk` makes. `epoch` is the caller's.
-    pub(super) async fn checkpoint<C: Call<Reply = CheckpointChunk>>(
-        self,
-        mut call: Handle<C>,
-        epoch: Option<Epoch>,
-        next_chunk: NextChunk,
-    ) -> Result<(), CallError> {
+    /// Sends the newest verdict checkpoint.
+    pub(super) async fn checkpoint(self, mut call: Handle<CheckpointRequest>) -> Result<(), CallError> {
+        let next_chunk = if call.request.options.is_packed { CheckpointPieces::packed_chunk } else { CheckpointPieces::chunk };
         let snapshot = self.store.snapshot();
         // Every backup begins with a checkpoint. That of an older program would lack all databases but `default`.
         if call.peer.hello.format < DATABASES_FORMAT && !snapshot.catalog().has_only_default() {
@@ -67,7 +62,7 @@ impl ViewService {
         let (version, mut pieces) = opened.map_err(|e| self.refuse(e.into()))?;
         let at = version.ok_or(Refusal::NoCheckpoint)?;
         // The checkpoint itself may be older than the epoch, which then begins in the entries after it.
-        if let Some(epoch) = epoch {
+        if let Some(epoch) = call.request.epoch {
             self.status.check_epoch(Version { epoch, ..at })?;
         }
         loop {

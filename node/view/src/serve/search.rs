@@ -11,7 +11,8 @@ use beam_wire::quic::Handle;
 use beam_wire::{CallError, Space};
 
 impl ViewService {
-    pub(super) async fn search(self, mut call: Handle<ViewSearch>, trace: u128) -> Result<(), CallError> {
+    pub(super) async fn search(self, mut call: Handle<ViewSearch>) -> Result<(), CallError> {
+        let trace = call.trace.trace;
         let ViewSearch { at, range, search, query } = call.request.clone();
         self.guard.quarantine.check(query.fingerprint).await?;
         let running = self.guard.running.begin(trace, query, None, Control::default());

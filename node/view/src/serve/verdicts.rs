@@ -1,12 +1,13 @@
 //! Verdicts of entries: whether their transactions were committed, and when they last wrote an access path.
 
+use beam_wire::message::request::LastWriteRequest;
 use super::service::ViewService;
 use crate::refusal::Refusal;
 use crate::verdicts::outcomes::Outcome;
 use beam_engine::Clears;
 use beam_wire::command::READS_MAX;
 use beam_wire::message::view::{
-    LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastFactWrite, ViewLastWrite, ViewVerdict, ViewVerdicts,
+    LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastWrite, ViewVerdict, ViewVerdicts,
 };
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, LogIndex};
@@ -24,13 +25,9 @@ impl ViewService {
         }
     }
 
-    pub(super) async fn last_write(self, mut call: Handle<ViewLastWrite>) -> Result<(), CallError> {
-        let last = self.find_last_write(&call.request, Clears::Count, call.deadline).await?;
-        call.reply(&last).await
-    }
-
-    pub(super) async fn last_fact_write(self, mut call: Handle<ViewLastFactWrite>) -> Result<(), CallError> {
-        let last = self.find_last_write(&call.request.0, Clears::AreIgnored, call.deadline).await?;
+    pub(super) async fn last_write(self, mut call: Handle<LastWriteRequest>) -> Result<(), CallError> {
+        let clears = if call.request.options.ignores_clears { Clears::AreIgnored } else { Clears::Count };
+        let last = self.find_last_write(&call.request.read, clears, call.deadline).await?;
         call.reply(&last).await
     }
 

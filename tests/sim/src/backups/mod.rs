@@ -17,7 +17,7 @@ use beam_backup::continuous::ContinuousError;
 use beam_backup::continuous::drill::{Scratch, drill};
 use beam_backup::continuous::prune::prune;
 use beam_backup::continuous::writer::{WriterOptions, follow, update};
-use beam_backup::database::Source;
+use beam_backup::Source;
 use beam_remote::view::RemoteViews;
 use beam_store::StoreOptions;
 use beam_tests::SimCluster;

@@ -9,7 +9,7 @@ use crate::chance::Chance;
 use crate::check::Checker;
 use anyhow::{Result, bail};
 use beam_backup::bucket::memory::Memory;
-use beam_backup::database::Source;
+use beam_backup::Source;
 use beam_certs::days;
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};

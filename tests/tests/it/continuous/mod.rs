@@ -15,7 +15,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Catalog;
 use beam_backup::continuous::drill::{Drilled, drill, report};
 use beam_backup::continuous::writer::{Updated, WriterOptions, update};
-use beam_backup::database::Source;
+use beam_backup::Source;
 use beam_client::{BackupStatus, Client, Position, Version};
 use beam_control::health::{Health, Reports, diagnose};
 use beam_remote::view::RemoteViews;

@@ -2,7 +2,7 @@
 
 use super::site::{PATIENCE, Site, text};
 use anyhow::{Context, Result, ensure};
-use beam_backup::fill::fill;
+use beam_backup::directory::fill::fill;
 use beam_client::Position;
 use beam_control::coverage::Remedy as Replicas;
 use beam_control::health::Remedy;

@@ -4,7 +4,8 @@ pub use super::backups::*;
 
 use super::site::{PATIENCE, Setup, Site, smallest, text};
 use anyhow::{Context, Result, ensure};
-use beam_backup::database::{Source, back_up_database};
+use beam_backup::Source;
+use beam_backup::directory::database::back_up_database;
 use beam_client::{Incident, Position, QueryText, Suspect};
 use beam_control::health::{Health, Severity};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};

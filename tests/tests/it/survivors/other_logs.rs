@@ -2,7 +2,7 @@
 
 use super::{LOGS, PATIENCE, Story, VIEWS, name, seconds, story, update};
 use anyhow::{Context, Result, ensure};
-use beam_backup::write::{BackupError, back_up};
+use beam_backup::directory::write::{BackupError, back_up};
 use beam_client::{Builder, ClientError, Position};
 use beam_control::verify::verify;
 use beam_disk::sim::SimDisk;

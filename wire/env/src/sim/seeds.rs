@@ -19,7 +19,6 @@ pub fn seeds(default: Range<u64>) -> Seeds {
 
 /// The amount of generated work in a test: `quick`, or `long` if the environment variable `BEAM_LONG` is set. `.ci/long seeds` runs
 /// the tests of each module that calls this function or [`seeds`] once more with that variable.
-#[doc(hidden)]
 pub fn amount<T>(quick: T, long: T) -> T {
     if std::env::var_os("BEAM_LONG").is_some() { long } else { quick }
 }

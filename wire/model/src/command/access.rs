@@ -10,7 +10,6 @@ use crate::space::Point;
 use crate::term::TermId;
 
 /// From this format on, views also note each write under graph hashes.
-#[doc(hidden)]
 pub const GRAPH_READS_FORMAT: u16 = 5;
 
 /// The low bits of a hash, which choose its slot in the largest write history.
@@ -64,10 +63,13 @@ impl AccessPath {
             chain(8, []),
         ]
     }
+}
 
+/// Methods of [`AccessPath`] that are not part of the SDK.
+#[easy_ext::ext(AccessPathInternals)]
+pub impl AccessPath {
     /// The graph hash of its facts in one graph.
-    #[doc(hidden)]
-    pub fn hash_in(&self, graph: TermId) -> u64 {
+    fn hash_in(&self, graph: TermId) -> u64 {
         match self {
             // The slot is that of the plain hash, so it costs writes nothing.
             AccessPath::Graph(_) | AccessPath::Everything => as_graph_hash(AccessPath::Graph(graph).hash()),
@@ -76,28 +78,24 @@ impl AccessPath {
     }
 
     /// The graph hashes that a fact has beside its [plain ones](AccessPath::classes).
-    #[doc(hidden)]
-    pub fn classes_in_graph(points: [Point; 4]) -> [u64; 6] {
+    fn classes_in_graph(points: [Point; 4]) -> [u64; 6] {
         let [with_terms @ .., _graph, _everything] = AccessPath::classes(points);
         with_terms.map(|hash| in_graph(hash, points[3]))
     }
 
     /// Whether a hash is a graph hash. One plain hash in 17 billion looks like one.
-    #[doc(hidden)]
-    pub fn is_graph_hash(hash: u64) -> bool {
+    fn is_graph_hash(hash: u64) -> bool {
         hash & !SLOT_BITS == GRAPH_HASH
     }
 
     /// The hashes that a reader of a graph adds, so that it conflicts with the clears of that graph.
-    #[doc(hidden)]
-    pub fn clears_of(graph: TermId) -> impl Iterator<Item = u64> {
+    fn clears_of(graph: TermId) -> impl Iterator<Item = u64> {
         let is_among_named = graph != TermId::DEFAULT_GRAPH && !RESERVED.is_system(&graph);
         std::iter::once(clear_of(graph)).chain(is_among_named.then(clear_of_named))
     }
 
     /// The hashes that a clear writes.
-    #[doc(hidden)]
-    pub fn cleared_by(graphs: GraphPattern) -> Vec<u64> {
+    fn cleared_by(graphs: GraphPattern) -> Vec<u64> {
         match graphs {
             GraphPattern::Default => vec![clear_of(TermId::DEFAULT_GRAPH)],
             GraphPattern::Named(graph) => vec![clear_of(graph)],
@@ -107,8 +105,7 @@ impl AccessPath {
     }
 
     /// The hashes whose write conflicts with every earlier read of a graph, whichever that is.
-    #[doc(hidden)]
-    pub fn outdating_all() -> Vec<u64> {
+    fn outdating_all() -> Vec<u64> {
         [AccessPath::cleared_by(GraphPattern::Any), RESERVED.system().map(clear_of).to_vec()].concat()
     }
 }

@@ -221,15 +221,6 @@ impl Part {
 }
 
 impl Bulk {
-    /// The bulk in a body, if that names an entry several times and is therefore not valid.
-    #[doc(hidden)]
-    pub fn with_repeated_entries(body: &[u8]) -> Option<Bulk> {
-        let Command::Bulk(bulk) = codec::decode(&unpack(body).ok()?).ok()? else { return None };
-        let mut seen = HashSet::new();
-        let has_repeats = !bulk.entries().all(|index| seen.insert(index));
-        (has_repeats && bulk.entries().count() <= PARTS_MAX).then_some(bulk)
-    }
-
     fn check(&self) -> Result<Vec<TermId>, CommandError> {
         let mut entries: Vec<LogIndex> = self.entries().collect();
         if entries.len() > PARTS_MAX || self.parts.iter().any(Vec::is_empty) {
@@ -240,6 +231,18 @@ impl Bulk {
             return Err(malformed("an entry is named twice"));
         }
         self.transact.check()
+    }
+}
+
+/// Methods of [`Bulk`] that are not part of the SDK.
+#[easy_ext::ext(BulkInternals)]
+pub impl Bulk {
+    /// The bulk in a body, if that names an entry several times and is therefore not valid.
+    fn with_repeated_entries(body: &[u8]) -> Option<Bulk> {
+        let Command::Bulk(bulk) = codec::decode(&unpack(body).ok()?).ok()? else { return None };
+        let mut seen = HashSet::new();
+        let has_repeats = !bulk.entries().all(|index| seen.insert(index));
+        (has_repeats && bulk.entries().count() <= PARTS_MAX).then_some(bulk)
     }
 }
 

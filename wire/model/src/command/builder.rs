@@ -44,19 +44,6 @@ impl Builder {
         Ok(())
     }
 
-    /// Makes room for so many further inserts, and for terms in their usual proportion.
-    #[doc(hidden)]
-    pub fn reserve(&mut self, inserts: usize) {
-        self.inserts.reserve(inserts);
-        self.numbers.reserve(inserts / 2);
-    }
-
-    /// Adds an insert whose terms have their numbers from [`Builder::number_of`]. The caller has checked their places.
-    #[doc(hidden)]
-    pub fn insert_numbered(&mut self, fact: FactRef) {
-        self.inserts.insert(fact);
-    }
-
     fn number(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<FactRef, TermError> {
         fact[0].can_be_subject()?;
         fact[1].can_be_predicate()?;
@@ -76,18 +63,6 @@ impl Builder {
             object: o.unwrap_or_else(|| self.number_of(object)),
             graph: graph.map(|graph| g.unwrap_or_else(|| self.number_of(graph))),
         })
-    }
-
-    /// The number of a term, which is added if it is new. A transaction is invalid unless the term is valid, and a fact has it.
-    #[doc(hidden)]
-    pub fn number_of(&mut self, term: Term) -> u32 {
-        let next = self.numbers.len() as u32;
-        let bytes = text_bytes(&term);
-        let number = *self.numbers.entry(term).or_insert(next);
-        if number == next {
-            self.term_bytes += bytes;
-        }
-        number
     }
 
     /// The number of deletes and inserts.
@@ -136,6 +111,32 @@ impl Builder {
             deletes: sorted(self.deletes),
             inserts: sorted(self.inserts),
         }
+    }
+}
+
+/// Methods of [`Builder`] that are not part of the SDK.
+#[easy_ext::ext(BuilderInternals)]
+pub impl Builder {
+    /// Makes room for so many further inserts, and for terms in their usual proportion.
+    fn reserve(&mut self, inserts: usize) {
+        self.inserts.reserve(inserts);
+        self.numbers.reserve(inserts / 2);
+    }
+
+    /// Adds an insert whose terms have their numbers from [`Builder::number_of`]. The caller has checked their places.
+    fn insert_numbered(&mut self, fact: FactRef) {
+        self.inserts.insert(fact);
+    }
+
+    /// The number of a term, which is added if it is new. A transaction is invalid unless the term is valid, and a fact has it.
+    fn number_of(&mut self, term: Term) -> u32 {
+        let next = self.numbers.len() as u32;
+        let bytes = text_bytes(&term);
+        let number = *self.numbers.entry(term).or_insert(next);
+        if number == next {
+            self.term_bytes += bytes;
+        }
+        number
     }
 }
 

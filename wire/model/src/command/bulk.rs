@@ -21,7 +21,6 @@ pub const PARTS_MAX: usize = 1 << 16;
 pub const PIECES_MAX: usize = 56;
 
 /// The maximum number of pieces of one part while a format is in force.
-#[doc(hidden)]
 pub fn pieces_max(format: u16) -> usize {
     if format < LONG_FACTS_FORMAT { 20 } else { PIECES_MAX }
 }

@@ -19,7 +19,6 @@ pub use access::{AccessPath, GRAPH_READS_FORMAT};
 pub use body::CommandError;
 pub use builder::Builder;
 pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max};
-#[doc(hidden)]
 pub use release::{RELEASE_FORMAT, Release};
 pub use size::{FACT_BYTES_MAX, SHORT_FACT_BYTES_MAX, TooLarge};
 pub use stamp::{Fence, Stamp, Writer};
@@ -44,18 +43,15 @@ pub const STAMP_FORMAT: u16 = 3;
 
 /// While this format or a newer one is in force, a [`Bulk`] that clears all graphs, or all named graphs, spares the
 /// graphs of the settings and the shapes. Only a clear that names them deletes their facts. It adds no encoding.
-#[doc(hidden)]
 pub const SPARING_FORMAT: u16 = 4;
 
 /// The format of a [`Part`] with a fact of more than [`SHORT_FACT_BYTES_MAX`]. Such a part is always in pieces.
-#[doc(hidden)]
 pub const LONG_FACTS_FORMAT: u16 = 4;
 
 /// The body of an *erasure*: a view that applies this entry gives up its history, and removes it from its disk.
 ///
 /// The body is no [`Command`], so its verdict is [`Rejection::Malformed`] in every release, and it needs no format of
 /// its own. For the same reason, no api node accepts it from a client.
-#[doc(hidden)]
 pub const ERASURE: &[u8] = b"\x01\x00\xfferase";
 
 /// The maximum size of a read set. A transaction that read more uses wider access paths.

@@ -79,7 +79,6 @@ pub struct LogStatusReply {
 }
 
 /// How the warning of a leader begins whose entries reach no majority.
-#[doc(hidden)]
 pub const STALLED_LEADER: &str = "this leader needs more than 2 s to commit an entry";
 
 /// The start of an epoch.

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 /// The call does not end by itself. For as long as it lasts, the view keeps the files, and [`ViewBlock`](super::ViewBlock)
 /// returns their blocks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ViewCut {
     /// Exactly the ranges of the view that is asked, ascending.
     pub serves: Vec<Served>,
@@ -28,7 +27,6 @@ pub struct ViewCut {
 
 /// A reply to [`ViewCut`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub enum CutChunk {
     /// The view has written so many blocks. It reports that every second.
     Working(u64),
@@ -42,7 +40,6 @@ pub enum CutChunk {
 
 /// What a receiver must know of one database of a cut, beside its segments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct CutSummary {
     /// Versions of facts that were deleted at or before this index may be missing.
     pub oldest: LogIndex,
@@ -58,7 +55,6 @@ call!(ViewCut -> CutChunk);
 ///
 /// `segments/src/pieces.rs` specifies the bytes of a piece.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct ViewPackedCheckpoint {
     /// The epoch that the caller knows, if any.
     pub epoch: Option<Epoch>,

@@ -22,13 +22,6 @@ impl Directory {
         self.start_following(topology, None);
     }
 
-    /// As [`Directory::follow`], but keeps the known nodes of a role until one that the new topology has for that role
-    /// answers. So mistyped names or addresses do not cut a client off.
-    #[doc(hidden)]
-    pub fn follow_checked(&self, topology: &LiveTopology, peers: &Peers) {
-        self.start_following(topology, Some(peers.clone()));
-    }
-
     fn start_following(&self, topology: &LiveTopology, peers: Option<Peers>) {
         let seen = topology.version();
         if seen > 0 {
@@ -57,6 +50,16 @@ impl Directory {
 
     fn following(&self) -> MutexGuard<'_, Option<(LiveTopology, Task)>> {
         self.background.following.lock().expect("no panic while the task is locked")
+    }
+}
+
+/// Methods of [`Directory`] that are not part of the SDK.
+#[easy_ext::ext(DirectoryFollowing)]
+pub impl Directory {
+    /// As [`Directory::follow`], but keeps the known nodes of a role until one that the new topology has for that role
+    /// answers. So mistyped names or addresses do not cut a client off.
+    fn follow_checked(&self, topology: &LiveTopology, peers: &Peers) {
+        self.start_following(topology, Some(peers.clone()));
     }
 }
 

@@ -15,7 +15,6 @@ use futures::future::BoxFuture;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 /// The node that runs in the process of a gateway. Clones share it.
-#[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct OwnNode(Arc<Mutex<Weak<Inner>>>);
 
@@ -61,12 +60,6 @@ impl Callee {
 }
 
 impl Peers {
-    /// From now on, the calls to a node stay in memory.
-    #[doc(hidden)]
-    pub fn share_process_with(&self, node: OwnNode) {
-        self.inner.state().own_node = Some(node);
-    }
-
     /// None if a new peer is another node.
     pub(super) fn neighbour(&self, peer: &Peer) -> Option<Arc<Neighbour>> {
         let own_node = self.inner.state().own_node.clone();
@@ -74,6 +67,15 @@ impl Peers {
         let is_that_node =
             peer.info().identity == pool.endpoint.certified().0 && peer.info().hello.boot == pool.service.hello().boot;
         is_that_node.then(|| Arc::new(Neighbour { pool: Arc::downgrade(&pool), number: OnceLock::new() }))
+    }
+}
+
+/// Methods of [`Peers`] that are not part of the SDK.
+#[easy_ext::ext(PeersSharing)]
+pub impl Peers {
+    /// From now on, the calls to a node stay in memory.
+    fn share_process_with(&self, node: OwnNode) {
+        self.inner.state().own_node = Some(node);
     }
 }
 

@@ -3,10 +3,11 @@
 use crate::client::connection::topology_at;
 use crate::commands::backup::restoring::{BackupArgs, RestoreArgs, Restoring, VerifyArgs};
 use anyhow::{Context, Result, bail, ensure};
-use beam_backup::manifest::Manifest;
-use beam_backup::restore::{Restored, Target, restore};
-use beam_backup::verify::{Damage, verify};
-use beam_backup::write::{Added, back_up};
+use beam_backup::directory::manifest::Manifest;
+use beam_backup::restore::{Restored, Target};
+use beam_backup::directory::restore;
+use beam_backup::directory::verify::{Damage, verify};
+use beam_backup::directory::write::{Added, back_up};
 use beam_disk::Directory;
 use beam_load::plural::count;
 use beam_log::types::LogNode;

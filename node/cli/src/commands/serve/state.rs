@@ -81,8 +81,7 @@ impl State {
         let path = self.directory.join(FILE);
         let write = || -> io::Result<()> {
             private::create_directory(&self.directory)?;
-            private::write(&path, &serde_json::to_vec_pretty(self)?)?;
-            File::open(&self.directory)?.sync_all()
+            private::write(&path, &serde_json::to_vec_pretty(self)?)
         };
         write().with_context(|| format!("cannot write {}", path.display()))
     }

@@ -243,13 +243,6 @@ impl ClientError {
         }
     }
 
-    /// Whether a working cluster has refused a write for its facts.
-    #[doc(hidden)]
-    pub fn is_refusal(&self) -> bool {
-        matches!(self, ClientError::Violation(_))
-            || matches!(self.code(), Some(Code::Denied | Code::Invalid | Code::TooLarge | Code::Unsupported))
-    }
-
     /// Whether the cluster was working on the query or update, which needs more time than the timeout allows. False if it is not
     /// known why there was no answer.
     pub fn is_time_limit(&self) -> bool {
@@ -328,6 +321,16 @@ impl ClientError {
             ClientError::Term(_) | ClientError::Command(_) | ClientError::Prefix(_) => Some(Code::Invalid),
             ClientError::Config(_) | ClientError::Endpoint(_) => None,
         }
+    }
+}
+
+/// Methods of [`ClientError`] that are not part of the SDK.
+#[easy_ext::ext(ClientErrorInternals)]
+pub impl ClientError {
+    /// Whether a working cluster has refused a write for its facts.
+    fn is_refusal(&self) -> bool {
+        matches!(self, ClientError::Violation(_))
+            || matches!(self.code(), Some(Code::Denied | Code::Invalid | Code::TooLarge | Code::Unsupported))
     }
 }
 

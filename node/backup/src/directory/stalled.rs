@@ -183,7 +183,7 @@ mod tests {
         }
 
         fn call_encoded(&self, _: &View, _: Asking, request: Encoded, _: Instant) -> EncodedReplies {
-            if request.kind != beam_wire::message::Kind::ViewPackedCheckpoint {
+            if request.kind != beam_wire::message::Kind::ViewCheckpoint {
                 return futures::stream::empty().boxed();
             }
             let at = self.version();

@@ -63,12 +63,6 @@ impl Client {
         }
     }
 
-    /// The databases that the certificate in use grants. It sends nothing.
-    #[doc(hidden)]
-    pub fn grant(&self) -> std::sync::Arc<beam_wire::database::Grant> {
-        self.inner().peers.endpoint().grant()
-    }
-
     /// The databases that exist now and that the caller may use, by name. A cluster of an older release has `default` alone.
     ///
     /// # Errors
@@ -87,22 +81,6 @@ impl Client {
         let Listed { version, databases } = self.catalog(position).await?;
         let without_id = |catalog::Database { name, created, dropped, .. }| Database { name, created, dropped };
         Ok(DatabaseList { version, databases: databases.into_iter().map(without_id).collect() })
-    }
-
-    /// As [`Client::database_list`], with the ids by which views know the databases.
-    ///
-    /// # Errors
-    /// As [`Client::version_of`].
-    #[doc(hidden)]
-    pub async fn catalog(&self, position: Position) -> Result<Listed, ClientError> {
-        let client = self.for_one_call();
-        match client.ask_catalog(position, None).await {
-            Err(ClientError::NodeTooOld { .. }) => {
-                let version = Box::pin(client.in_default().version_of(position)).await?.version;
-                Ok(Listed { version, databases: vec![catalog::Database::default()] })
-            }
-            listed => listed,
-        }
     }
 
     /// The size of this client's database in bytes, as its [quota](crate::Settings::quota_bytes) counts it: one replica of its current
@@ -192,5 +170,30 @@ impl Client {
     /// A request for this client's database.
     pub(crate) fn in_database<C>(&self, request: C) -> Result<InDatabase<C>, ClientError> {
         Ok(InDatabase::new(self.own_database()?.clone(), request))
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(CatalogCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
+    /// The databases that the certificate in use grants. It sends nothing.
+    fn grant(&self) -> std::sync::Arc<beam_wire::database::Grant> {
+        self.inner().peers.endpoint().grant()
+    }
+
+    /// As [`Client::database_list`], with the ids by which views know the databases.
+    ///
+    /// # Errors
+    /// As [`Client::version_of`].
+    async fn catalog(&self, position: Position) -> Result<Listed, ClientError> {
+        let client = self.for_one_call();
+        match client.ask_catalog(position, None).await {
+            Err(ClientError::NodeTooOld { .. }) => {
+                let version = Box::pin(client.in_default().version_of(position)).await?.version;
+                Ok(Listed { version, databases: vec![catalog::Database::default()] })
+            }
+            listed => listed,
+        }
     }
 }

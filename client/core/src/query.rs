@@ -171,40 +171,6 @@ impl Client {
         self.ask_any(&ApiHealth).await
     }
 
-    /// What each node has observed of its disks, its links and its process. Nodes that do not respond are missing, and so are those
-    /// of a release without such reports.
-    ///
-    /// # Errors
-    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
-    #[doc(hidden)]
-    pub async fn vitals(&self) -> Result<Vec<Vitals>, ClientError> {
-        match self.ask_any(&ApiVitals).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-            reply => Ok(reply?.nodes),
-        }
-    }
-
-    /// What the cluster has done by itself. It is empty if the nodes are of a release without that record.
-    ///
-    /// # Errors
-    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
-    #[doc(hidden)]
-    pub async fn repairs(&self) -> Result<Repairs, ClientError> {
-        match self.ask_any(&ApiRepairs).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Repairs::default()),
-            reply => reply,
-        }
-    }
-
-    /// Succeeds if such a request would be served now.
-    ///
-    /// # Errors
-    /// The errors that the request would get; [`ClientError::NodeTooOld`] if no api node supports the check.
-    #[doc(hidden)]
-    pub async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
-        self.ask_any(&request).await
-    }
-
     /// The queries that the cluster refuses, because nodes have ended or hung twice while they ran them. Only an admin gets their
     /// texts.
     ///
@@ -222,19 +188,6 @@ impl Client {
         self.ask_any(&ApiMetrics).await
     }
 
-    /// What each node knows of its topology file and of certificates. Nodes that do not respond are missing, and so are
-    /// those of a release without such reports.
-    ///
-    /// # Errors
-    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
-    #[doc(hidden)]
-    pub async fn config_reports(&self) -> Result<Vec<ConfigReport>, ClientError> {
-        match self.ask_any(&NodeConfig::All).await {
-            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
-            reply => Ok(reply?.reports),
-        }
-    }
-
     /// The load of an api node, its counters, and the views that it has ejected, with the name of the node that answered.
     ///
     /// # Errors
@@ -245,5 +198,53 @@ impl Client {
             Box::pin(async move { Ok((peer.info().hello.name.clone(), peer.ask(&ApiLoad, deadline).await?)) })
         };
         self.anywhere(Kind::ApiLoad, Changes::Nothing, ask).await
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(StatusCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
+    /// What each node has observed of its disks, its links and its process. Nodes that do not respond are missing, and so are those
+    /// of a release without such reports.
+    ///
+    /// # Errors
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    async fn vitals(&self) -> Result<Vec<Vitals>, ClientError> {
+        match self.ask_any(&ApiVitals).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+            reply => Ok(reply?.nodes),
+        }
+    }
+
+    /// What the cluster has done by itself. It is empty if the nodes are of a release without that record.
+    ///
+    /// # Errors
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    async fn repairs(&self) -> Result<Repairs, ClientError> {
+        match self.ask_any(&ApiRepairs).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Repairs::default()),
+            reply => reply,
+        }
+    }
+
+    /// Succeeds if such a request would be served now.
+    ///
+    /// # Errors
+    /// The errors that the request would get; [`ClientError::NodeTooOld`] if no api node supports the check.
+    async fn check_ready(&self, request: ApiReady) -> Result<(), ClientError> {
+        self.ask_any(&request).await
+    }
+
+    /// What each node knows of its topology file and of certificates. Nodes that do not respond are missing, and so are
+    /// those of a release without such reports.
+    ///
+    /// # Errors
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    async fn config_reports(&self) -> Result<Vec<ConfigReport>, ClientError> {
+        match self.ask_any(&NodeConfig::All).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+            reply => Ok(reply?.reports),
+        }
     }
 }

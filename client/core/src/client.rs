@@ -350,27 +350,9 @@ impl Client {
         Ok(())
     }
 
-    /// As [`Client::watch_certificate`]. It also fetches the renewals that the cluster has, and stores them.
-    ///
-    /// # Errors
-    /// As [`Client::watch_certificate`].
-    #[doc(hidden)]
-    pub fn keep_renewed(&self, files: CredentialFiles) -> Result<(), ClientError> {
-        let Inner { env, peers, directory, certificate, .. } = self.inner();
-        let renewing = files.keep_renewed(env, peers.clone(), directory.clone()).map_err(ConfigError::from)?;
-        *lock(certificate) = Some(env.tasks().serve("client.certificate", renewing));
-        Ok(())
-    }
-
     /// Logs a warning with `tracing` when attempts to connect to a node have failed for 3 s, and then every 10 minutes.
     pub fn log_connection_failures(&self) {
         self.inner.peers.log_failures();
-    }
-
-    /// Keeps its calls to a node of this process in memory. It must be called before the first call.
-    #[doc(hidden)]
-    pub fn share_process_with(&self, node: beam_wire::quic::OwnNode) {
-        self.inner.peers.share_process_with(node);
     }
 
     /// Uses the api nodes of all datacenters that this topology has after each of its changes. Datacenters that the client's options do
@@ -421,6 +403,26 @@ impl Client {
             Some((old, _)) if (old.epoch, old.index) > (version.epoch, version.index) => {}
             _ => *newest = Some((version, now)),
         }
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(ClientInternals)]
+pub impl Client {
+    /// As [`Client::watch_certificate`]. It also fetches the renewals that the cluster has, and stores them.
+    ///
+    /// # Errors
+    /// As [`Client::watch_certificate`].
+    fn keep_renewed(&self, files: CredentialFiles) -> Result<(), ClientError> {
+        let Inner { env, peers, directory, certificate, .. } = self.inner();
+        let renewing = files.keep_renewed(env, peers.clone(), directory.clone()).map_err(ConfigError::from)?;
+        *lock(certificate) = Some(env.tasks().serve("client.certificate", renewing));
+        Ok(())
+    }
+
+    /// Keeps its calls to a node of this process in memory. It must be called before the first call.
+    fn share_process_with(&self, node: beam_wire::quic::OwnNode) {
+        self.inner.peers.share_process_with(node);
     }
 }
 

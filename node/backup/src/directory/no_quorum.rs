@@ -11,7 +11,8 @@
 //! ```
 
 use super::base::{Base, EVERYTHING};
-use super::database::{DatabaseError, Source, Taken, base_in, check, log_in, open_base};
+use super::database::{DatabaseError, Taken, base_in, check, log_in, open_base};
+use crate::Source;
 use super::manifest::ManifestError::NoBackup;
 use super::manifest::{Manifest, at, sync_directory};
 use super::place;

@@ -37,7 +37,6 @@ pub struct Statement {
     /// See [`Statement::delete_from_all_graphs`].
     pub deletes_from_all_graphs: bool,
     /// The graphs that an update changes where it names none, for RDF4J's protocol.
-    #[doc(hidden)]
     pub template_graphs: TemplateGraphs,
     /// The shapes of a validation, with the hash of the text that stands for them.
     pub(crate) validation: Option<(Validation, SetHash)>,

@@ -1,18 +1,20 @@
 //! A backup in a directory, for nodes that restore it by themselves as they do a continuous one.
 
-use super::consent::{Extent, is_write};
-use super::identity::descends_from;
-use super::source::other_log;
-use super::{Consent, Progress, Relation, RestoreError, Restored, RunningLog, Target, write_log};
-use crate::base::BaseManifest;
+use crate::restore::consent::{Extent, is_write};
+use crate::restore::identity::descends_from;
+use crate::restore::source::other_log;
+use crate::restore::{Consent, Progress, Relation, Restored, RunningLog, Target};
+use crate::directory::RestoreError;
+use crate::directory::restore_log::write_log;
+use crate::directory::base::BaseManifest;
 use crate::continuous::ContinuousError;
 use crate::continuous::catalog::Goal;
 use crate::continuous::replay::Stretches;
 use crate::continuous::restore::ViewTarget;
-use crate::database::{base_in, check, log_in};
-use crate::fill::{FillError, fill_store};
-use crate::manifest::{ChunkRecord, Manifest};
-use crate::{chunk, place};
+use crate::directory::database::{base_in, check, log_in};
+use crate::directory::fill::{FillError, fill_store};
+use crate::directory::manifest::{ChunkRecord, Manifest};
+use crate::directory::{chunk, place};
 use beam_store::Store;
 use beam_view::ViewOptions;
 use beam_wire::env::Env;

@@ -27,13 +27,15 @@ pub struct Advance {
     pub to: String,
 }
 
-impl Client {
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(SourceCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
     /// The latest version, and the position of a source at that version.
     ///
     /// # Errors
     /// As [`Client::query_all`].
-    #[doc(hidden)]
-    pub async fn source_position(&self, source: &str) -> Result<(Version, Option<String>), ClientError> {
+    async fn source_position(&self, source: &str) -> Result<(Version, Option<String>), ClientError> {
         let now = self.version_of(Position::Latest).await?.version;
         Ok((now, self.receipt(key_of(source), now).await?))
     }
@@ -43,8 +45,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`BulkTransaction::commit_within`]. After an unknown outcome, go on from [`Client::source_position`].
-    #[doc(hidden)]
-    pub async fn commit_advance(
+    async fn commit_advance(
         &self,
         mut transaction: BulkTransaction,
         advance: &Advance,

@@ -34,27 +34,6 @@ impl Client {
         self.not_undone_of(None, revert).await
     }
 
-    /// As [`Client::not_undone`], for [`Client::revert_of`].
-    ///
-    /// # Errors
-    /// As [`Client::difference`].
-    #[doc(hidden)]
-    pub async fn not_undone_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Vec<NotUndone>, ClientError> {
-        if revert.subset.only_graph().is_some() {
-            return Ok(Vec::new());
-        }
-        let now = self.version_of(Position::Latest).await?.version;
-        let subject = &revert.subset.subject;
-        let mut found = Vec::from_iter(self.in_effect(load, revert, SHAPES_GRAPH, subject.clone(), now).await?);
-
-        // Receipts have other subjects.
-        let settings = Term::Iri(SETTINGS_GRAPH.into());
-        if subject.as_ref().is_none_or(|subject| *subject == settings) {
-            found.extend(self.in_effect(load, revert, SETTINGS_GRAPH, Some(settings), now).await?);
-        }
-        Ok(found)
-    }
-
     async fn in_effect(
         &self,
         load: Option<LoadId>,
@@ -82,5 +61,30 @@ impl Client {
         let changes = changed.len() as u64;
         let are_new_prefixes = changed.values().all(|adds_prefix| *adds_prefix);
         Ok((changes > 0).then_some(NotUndone { graph, changes, are_new_prefixes }))
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(NotUndoneCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
+    /// As [`Client::not_undone`], for [`Client::revert_of`].
+    ///
+    /// # Errors
+    /// As [`Client::difference`].
+    async fn not_undone_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Vec<NotUndone>, ClientError> {
+        if revert.subset.only_graph().is_some() {
+            return Ok(Vec::new());
+        }
+        let now = self.version_of(Position::Latest).await?.version;
+        let subject = &revert.subset.subject;
+        let mut found = Vec::from_iter(self.in_effect(load, revert, SHAPES_GRAPH, subject.clone(), now).await?);
+
+        // Receipts have other subjects.
+        let settings = Term::Iri(SETTINGS_GRAPH.into());
+        if subject.as_ref().is_none_or(|subject| *subject == settings) {
+            found.extend(self.in_effect(load, revert, SETTINGS_GRAPH, Some(settings), now).await?);
+        }
+        Ok(found)
     }
 }

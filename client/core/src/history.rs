@@ -1,5 +1,6 @@
 //! The past of the database: versions by time, who changed what, and the difference of two versions.
 
+use beam_wire::message::request::HistoryOptions;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
@@ -96,33 +97,9 @@ impl Client {
         subset: &Subset,
         limit: u32,
     ) -> Result<History, ClientError> {
-        self.ask_any(&ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit }).await
-    }
-
-    /// As [`Client::history`], but all transactions of a [named load](crate::NamedLoad) are one row. For the next page, take
-    /// `until` and `listed` from [`HistoryRows::next`]. Api nodes of a release that knows no loads list each transaction.
-    ///
-    /// # Errors
-    /// As [`Client::query`].
-    #[doc(hidden)]
-    pub async fn history_rows(
-        &self,
-        after: Option<Version>,
-        until: Position,
-        listed: &[LoadId],
-        subset: &Subset,
-        limit: u32,
-    ) -> Result<HistoryRows, ClientError> {
         let history = ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
-        let request = ApiHistoryRows { history, listed: listed.to_vec() };
-        let History { transactions, more_until } = match self.ask_any(&request).await {
-            Err(ClientError::NodeTooOld { .. }) => self.ask_any(&request.history).await?,
-            rows => return rows,
-        };
-        Ok(HistoryRows {
-            rows: transactions.into_iter().map(|record| HistoryRow { record, load: None }).collect(),
-            next: more_until.map(|until| HistoryPage { until, listed: request.listed }),
-        })
+        let request = ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads: true } };
+        self.ask_any(&request).await.map(History::from)
     }
 
     /// The facts that only one of two versions has, as a stream. The timeout is for all of them: see [`Client::within`].
@@ -131,24 +108,6 @@ impl Client {
     /// As [`Client::query`]; [`Code::Invalid`] if `after` is the later version.
     pub async fn difference(&self, after: Version, until: Version, subset: &Subset) -> Result<Difference, ClientError> {
         self.difference_of(None, after, until, subset).await
-    }
-
-    /// As [`Client::difference`]. With a load, it has only the changes that the transactions of that load have made.
-    ///
-    /// # Errors
-    /// As [`Client::difference`].
-    #[doc(hidden)]
-    pub async fn difference_of(
-        &self,
-        load: Option<LoadId>,
-        after: Version,
-        until: Version,
-        subset: &Subset,
-    ) -> Result<Difference, ClientError> {
-        let difference = ApiDifference { after, until, subset: subset.clone() };
-        let request = DifferenceRequest { difference, options: ChangesOptions { load } };
-        let (node, replies, first) = self.open_stream(request, Changes::Nothing).await?;
-        Ok(Difference { node, replies: Some(replies), ready: first.changes.into_iter(), _client: self.clone() })
     }
 
     /// Begins a call with many replies at the first api node that sends one. Returns that node, the call and the reply.
@@ -166,6 +125,45 @@ impl Client {
             })
         })
         .await
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(HistoryCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
+    /// As [`Client::history`], but all transactions of a [named load](crate::NamedLoad) are one row. For the next page, take
+    /// `until` and `listed` from [`HistoryRows::next`]. Api nodes of a release that knows no loads list each transaction.
+    ///
+    /// # Errors
+    /// As [`Client::query`].
+    async fn history_rows(
+        &self,
+        after: Option<Version>,
+        until: Position,
+        listed: &[LoadId],
+        subset: &Subset,
+        limit: u32,
+    ) -> Result<HistoryRows, ClientError> {
+        let history = ApiHistory { after, until: self.fresh_enough(until), subset: subset.clone(), limit };
+        self.ask_any(&ApiHistoryRows { history, listed: listed.to_vec(), options: HistoryOptions::default() }).await
+    }
+
+    /// As [`Client::difference`]. With a load, it has only the changes that the transactions of that load have made.
+    ///
+    /// # Errors
+    /// As [`Client::difference`].
+    async fn difference_of(
+        &self,
+        load: Option<LoadId>,
+        after: Version,
+        until: Version,
+        subset: &Subset,
+    ) -> Result<Difference, ClientError> {
+        let difference = ApiDifference { after, until, subset: subset.clone() };
+        let request = DifferenceRequest { difference, options: ChangesOptions { load } };
+        let (node, replies, first) = self.open_stream(request, Changes::Nothing).await?;
+        Ok(Difference { node, replies: Some(replies), ready: first.changes.into_iter(), _client: self.clone() })
     }
 }
 

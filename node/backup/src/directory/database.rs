@@ -8,6 +8,7 @@
 //! The log is backed up while the base is copied, so that no entry is truncated before it is in the backup. The database can be
 //! restored to any index from that of the base to the last one of the log. Another run extends the log.
 
+use crate::Source;
 use super::base::{Base, BaseManifest, EVERYTHING, Whole};
 use super::manifest::{Locked, Manifest, ManifestError, at};
 use super::no_quorum::{back_up_survivors, is_replacing, next_in, replace_by_next};
@@ -113,20 +114,6 @@ impl Taken {
     pub(super) fn of(base: &Base) -> Taken {
         Taken { base: base.manifest(), added: Added::default(), has_quorum: true, earlier: None }
     }
-}
-
-/// The cluster to back up, and the connections to it.
-pub struct Source<V> {
-    /// The cluster.
-    pub cluster: Name,
-    /// The name under which this client copies.
-    pub me: Name,
-    /// Its log.
-    pub log: RemoteLog,
-    /// Its views.
-    pub views: V,
-    /// How long log nodes and views may take to respond.
-    pub idle: Duration,
 }
 
 /// Creates the base if there is none, and backs up the log to its current end. `tell` is called with the progress.

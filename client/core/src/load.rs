@@ -185,41 +185,6 @@ impl Client {
         self.load_batches(None, batches.map_ok(|batch| (batch, Vec::new())), options, report).await
     }
 
-    /// As [`Client::load_with`], for the facts of one file of a load that the [history](Client::history_rows) lists as one row.
-    ///
-    /// # Errors
-    /// As [`Client::load`].
-    #[doc(hidden)]
-    pub async fn load_file<E>(
-        &self,
-        load: &NamedLoad,
-        file: &str,
-        batches: impl Stream<Item = Result<Builder, E>>,
-        options: LoadOptions,
-        report: impl FnMut(LoadEvent<'_>),
-    ) -> Result<LoadProgress, LoadError<E>> {
-        let batches = batches.map_ok(|batch| {
-            let files = vec![(file.to_owned(), batch.len() as u64)];
-            (batch, files)
-        });
-        self.load_files(load, batches, options, report).await
-    }
-
-    /// As [`Client::load_file`]. Each batch comes with the names of its files, and the number of its facts from each.
-    ///
-    /// # Errors
-    /// As [`Client::load`].
-    #[doc(hidden)]
-    pub async fn load_files<E>(
-        &self,
-        load: &NamedLoad,
-        batches: impl Stream<Item = Result<(Builder, Vec<(String, u64)>), E>>,
-        options: LoadOptions,
-        report: impl FnMut(LoadEvent<'_>),
-    ) -> Result<LoadProgress, LoadError<E>> {
-        self.load_batches(Some(load), batches, options, report).await
-    }
-
     async fn load_batches<E>(
         &self,
         named: Option<&NamedLoad>,
@@ -301,15 +266,6 @@ impl Client {
         }
     }
 
-    /// Checks that the database has all that a load has committed so far.
-    ///
-    /// # Errors
-    /// [`ClientError::EpochChanged`] if a restore or a recovery has lost some of it; otherwise as [`Client::query_all`].
-    #[doc(hidden)]
-    pub async fn confirm_load(&self, load: &NamedLoad, patience: Duration) -> Result<(), ClientError> {
-        self.confirm(load.reached(), patience).await
-    }
-
     /// Checks that no restore or recovery has lost a version.
     pub(crate) async fn confirm(&self, known: Option<Version>, patience: Duration) -> Result<(), ClientError> {
         let deadline = self.env().now() + patience;
@@ -389,6 +345,52 @@ impl Client {
         }
         self.env().sleep(BATCH_PAUSE).await;
         Ok(())
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(FileLoadCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
+    /// As [`Client::load_with`], for the facts of one file of a load that the [history](Client::history_rows) lists as one row.
+    ///
+    /// # Errors
+    /// As [`Client::load`].
+    async fn load_file<E>(
+        &self,
+        load: &NamedLoad,
+        file: &str,
+        batches: impl Stream<Item = Result<Builder, E>>,
+        options: LoadOptions,
+        report: impl FnMut(LoadEvent<'_>),
+    ) -> Result<LoadProgress, LoadError<E>> {
+        let batches = batches.map_ok(|batch| {
+            let files = vec![(file.to_owned(), batch.len() as u64)];
+            (batch, files)
+        });
+        self.load_files(load, batches, options, report).await
+    }
+
+    /// As [`Client::load_file`]. Each batch comes with the names of its files, and the number of its facts from each.
+    ///
+    /// # Errors
+    /// As [`Client::load`].
+    async fn load_files<E>(
+        &self,
+        load: &NamedLoad,
+        batches: impl Stream<Item = Result<(Builder, Vec<(String, u64)>), E>>,
+        options: LoadOptions,
+        report: impl FnMut(LoadEvent<'_>),
+    ) -> Result<LoadProgress, LoadError<E>> {
+        self.load_batches(Some(load), batches, options, report).await
+    }
+
+    /// Checks that the database has all that a load has committed so far.
+    ///
+    /// # Errors
+    /// [`ClientError::EpochChanged`] if a restore or a recovery has lost some of it; otherwise as [`Client::query_all`].
+    async fn confirm_load(&self, load: &NamedLoad, patience: Duration) -> Result<(), ClientError> {
+        self.confirm(load.reached(), patience).await
     }
 }
 

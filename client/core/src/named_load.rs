@@ -60,13 +60,29 @@ impl NamedLoad {
 }
 
 impl Client {
+    async fn new_load_id(&self) -> Result<Option<LoadId>, ClientError> {
+        let knows_loads = self.anywhere(Kind::ApiFindLoad, Changes::Nothing, |peer, _| {
+            Box::pin(async move { Ok(peer.support().has(Kind::ApiFindLoad)) })
+        });
+        match knows_loads.await {
+            Ok(false) | Err(ClientError::NodeTooOld { .. }) => return Ok(None),
+            other => other?,
+        };
+        let born = self.version_of(Position::Latest).await?.version.index;
+        Ok(Some(LoadId { born, random: self.env().random_u64() as u32 }))
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(NamedLoadCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
     /// The fact that a transaction must insert into [`Receipt::graph`] to belong to a load. `facts` is the number of its facts from
     /// `file`. None if the api nodes are of a release that knows no loads.
     ///
     /// # Errors
     /// As [`Client::version_of`].
-    #[doc(hidden)]
-    pub async fn load_receipt(
+    async fn load_receipt(
         &self,
         load: &NamedLoad,
         file: &str,
@@ -84,24 +100,11 @@ impl Client {
         Ok(Some(fact))
     }
 
-    async fn new_load_id(&self) -> Result<Option<LoadId>, ClientError> {
-        let knows_loads = self.anywhere(Kind::ApiFindLoad, Changes::Nothing, |peer, _| {
-            Box::pin(async move { Ok(peer.support().has(Kind::ApiFindLoad)) })
-        });
-        match knows_loads.await {
-            Ok(false) | Err(ClientError::NodeTooOld { .. }) => return Ok(None),
-            other => other?,
-        };
-        let born = self.version_of(Position::Latest).await?.version.index;
-        Ok(Some(LoadId { born, random: self.env().random_u64() as u32 }))
-    }
-
     /// Deletes the receipts that a load has written so far, which only the history needs. The load may go on afterwards.
     ///
     /// # Errors
     /// As [`Client::write`]. The load is intact, and a gateway deletes the receipts within two days.
-    #[doc(hidden)]
-    pub async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
+    async fn end_load(&self, load: &NamedLoad) -> Result<(), ClientError> {
         let receipts = std::mem::take(&mut *lock(&load.receipts));
         let delete = |some: &[[Term; 3]]| {
             let mut deletes = Builder::new();
@@ -124,8 +127,7 @@ impl Client {
     /// # Errors
     /// [`beam_wire::Code::TooOld`] if it began before the history, and [`beam_wire::Code::Invalid`] if the history has none of its
     /// transactions; otherwise as [`Client::history`].
-    #[doc(hidden)]
-    pub async fn find_load(&self, id: LoadId) -> Result<LoadSpan, ClientError> {
+    async fn find_load(&self, id: LoadId) -> Result<LoadSpan, ClientError> {
         self.ask_any(&ApiFindLoad { id }).await
     }
 }

@@ -28,15 +28,6 @@ impl Client {
         self.plan_revert_of(None, revert).await
     }
 
-    /// What [`Client::revert_of`] would change now.
-    ///
-    /// # Errors
-    /// As [`Client::plan_revert`].
-    #[doc(hidden)]
-    pub async fn plan_revert_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Reverted, ClientError> {
-        self.for_one_call().send_revert(load, revert, None, drop).await
-    }
-
     /// Undoes the changes between two versions as one new transaction, and keeps later work. The result has no version if there was
     /// nothing to undo, or if conflicts have refused it. `progress` gets the number of facts so far, once a second.
     ///
@@ -60,25 +51,6 @@ impl Client {
     /// As [`Client::difference`]; [`ClientError::OutcomeUnknown`] if api nodes have failed on the way. It is safe to revert again.
     pub async fn revert(&self, revert: &Revert, progress: impl FnMut(u64)) -> Result<Reverted, ClientError> {
         self.revert_of(None, revert, progress).await
-    }
-
-    /// As [`Client::revert`]. With a load, it undoes only the transactions of that load, and keeps those between them.
-    /// [`Client::find_load`] returns the versions for it.
-    ///
-    /// # Errors
-    /// As [`Client::revert`].
-    #[doc(hidden)]
-    pub async fn revert_of(
-        &self,
-        load: Option<LoadId>,
-        revert: &Revert,
-        progress: impl FnMut(u64),
-    ) -> Result<Reverted, ClientError> {
-        let client = self.for_one_call();
-        let id = client.generate_id().await?.1;
-        let reverted = client.send_revert(load, revert, Some(id), progress).await?;
-        reverted.version.inspect(|version| self.observe(*version));
-        Ok(reverted)
     }
 
     async fn send_revert(
@@ -145,5 +117,36 @@ impl Client {
         let Some(id) = unknown.filter(|_| reverted.version.is_none()) else { return Ok(reverted) };
         let (_, version) = self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
         Ok(Reverted { version, ..reverted })
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(RevertCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
+    /// What [`Client::revert_of`] would change now.
+    ///
+    /// # Errors
+    /// As [`Client::plan_revert`].
+    async fn plan_revert_of(&self, load: Option<LoadId>, revert: &Revert) -> Result<Reverted, ClientError> {
+        self.for_one_call().send_revert(load, revert, None, drop).await
+    }
+
+    /// As [`Client::revert`]. With a load, it undoes only the transactions of that load, and keeps those between them.
+    /// [`Client::find_load`] returns the versions for it.
+    ///
+    /// # Errors
+    /// As [`Client::revert`].
+    async fn revert_of(
+        &self,
+        load: Option<LoadId>,
+        revert: &Revert,
+        progress: impl FnMut(u64),
+    ) -> Result<Reverted, ClientError> {
+        let client = self.for_one_call();
+        let id = client.generate_id().await?.1;
+        let reverted = client.send_revert(load, revert, Some(id), progress).await?;
+        reverted.version.inspect(|version| self.observe(*version));
+        Ok(reverted)
     }
 }

@@ -248,47 +248,6 @@ impl OpenTransaction {
         self.commit_with_rights(true, CommitOptions::default()).await
     }
 
-    /// As [`OpenTransaction::commit`], for a user who may only read. It is refused if the transaction has changes.
-    #[doc(hidden)]
-    pub async fn commit_as_reader(self) -> Result<Version, ClientError> {
-        self.commit_with_rights(false, CommitOptions::default()).await
-    }
-
-    /// As [`OpenTransaction::commit`], for a user whose rights may have changed. It is refused unless all steps are within them.
-    #[doc(hidden)]
-    pub async fn commit_with_rights(self, may_write: bool, options: CommitOptions) -> Result<Version, ClientError> {
-        self.check_not_failed()?;
-        let client = self.client.for_one_call();
-        let id = self.opened.id(client.own_database()?);
-        let request = &client.in_database(ApiCommit { transaction: self.opened.clone(), may_write, options })?;
-
-        let first = match traced(&client.for_one_request(), Box::pin(self.ask_home(&client, request))).await {
-            Ok(version) => {
-                client.observe(version);
-                return Ok(version);
-            }
-            Err(error) if shows_no_commit(&error) => return Err(self.failure(error, "commit")),
-            Err(error) => error,
-        };
-        let settling = client.anywhere(Kind::ApiCommit, Changes::Same(id), |peer, deadline| {
-            Box::pin(async move { peer.ask(request, deadline).await })
-        });
-        match settling.await {
-            Ok(version) => {
-                client.observe(version);
-                Ok(version)
-            }
-            Err(error) if error.code() == Some(Code::NoTransaction) => {
-                let message = format!("the transaction was rolled back, because its commit has failed ({first})");
-                Err(self.failure(CallError::never(Code::NoTransaction, message), "commit"))
-            }
-            Err(ClientError::Unavailable { last: None, .. }) => {
-                Err(ClientError::OutcomeUnknown { id, last: Some(Box::new((self.key().node().clone(), first))) })
-            }
-            Err(error) => Err(error.with_provided_key(id)),
-        }
-    }
-
     /// Discards all changes.
     ///
     /// # Errors
@@ -384,6 +343,50 @@ impl OpenTransaction {
                 ClientError::refused(node, CallError::never(Code::NoTransaction, message))
             }
             _ => ClientError::refused(node, error),
+        }
+    }
+}
+
+/// Methods of [`OpenTransaction`] that are not part of the SDK.
+#[easy_ext::ext(OpenTransactionInternals)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl OpenTransaction {
+    /// As [`OpenTransaction::commit`], for a user who may only read. It is refused if the transaction has changes.
+    async fn commit_as_reader(self) -> Result<Version, ClientError> {
+        self.commit_with_rights(false, CommitOptions::default()).await
+    }
+
+    /// As [`OpenTransaction::commit`], for a user whose rights may have changed. It is refused unless all steps are within them.
+    async fn commit_with_rights(self, may_write: bool, options: CommitOptions) -> Result<Version, ClientError> {
+        self.check_not_failed()?;
+        let client = self.client.for_one_call();
+        let id = self.opened.id(client.own_database()?);
+        let request = &client.in_database(ApiCommit { transaction: self.opened.clone(), may_write, options })?;
+
+        let first = match traced(&client.for_one_request(), Box::pin(self.ask_home(&client, request))).await {
+            Ok(version) => {
+                client.observe(version);
+                return Ok(version);
+            }
+            Err(error) if shows_no_commit(&error) => return Err(self.failure(error, "commit")),
+            Err(error) => error,
+        };
+        let settling = client.anywhere(Kind::ApiCommit, Changes::Same(id), |peer, deadline| {
+            Box::pin(async move { peer.ask(request, deadline).await })
+        });
+        match settling.await {
+            Ok(version) => {
+                client.observe(version);
+                Ok(version)
+            }
+            Err(error) if error.code() == Some(Code::NoTransaction) => {
+                let message = format!("the transaction was rolled back, because its commit has failed ({first})");
+                Err(self.failure(CallError::never(Code::NoTransaction, message), "commit"))
+            }
+            Err(ClientError::Unavailable { last: None, .. }) => {
+                Err(ClientError::OutcomeUnknown { id, last: Some(Box::new((self.key().node().clone(), first))) })
+            }
+            Err(error) => Err(error.with_provided_key(id)),
         }
     }
 }

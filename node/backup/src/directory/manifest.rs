@@ -1,5 +1,6 @@
 //! `manifest.json`, which lists the files of a backup.
 
+use beam_wire::env::files::{self, Writers};
 use beam_wire::message::log::EpochStart;
 use beam_wire::{Epoch, LogIndex, Name, Version};
 use serde::de::DeserializeOwned;
@@ -16,7 +17,6 @@ pub const FORMAT: u32 = 2;
 const FORMAT_OF_DEFAULT: u32 = 1;
 
 const MANIFEST: &str = "manifest.json";
-const MANIFEST_NEW: &str = "manifest.json.new";
 const LOCK: &str = "lock";
 
 /// The content of a backup. The file is `{"manifest": {..}, "blake3": ".."}`, with the hash of the manifest's compact JSON.
@@ -188,10 +188,8 @@ pub(super) fn write_sealed<M: Serialize>(directory: &Path, manifest: &M) -> Resu
     let sealed = Sealed { blake3: hash(manifest), manifest };
     let text = serde_json::to_string_pretty(&sealed).expect("our structs serialize");
     sync_directory(directory)?;
-    write_file(&directory.join(MANIFEST_NEW), text.as_bytes())?;
     let path = directory.join(MANIFEST);
-    at(&path, fs::rename(directory.join(MANIFEST_NEW), &path))?;
-    sync_directory(directory)
+    at(&path, files::replace(&path, text.as_bytes(), files::ORDINARY, Writers::One))
 }
 
 fn hash(manifest: &impl Serialize) -> String {
@@ -208,7 +206,7 @@ pub(super) fn write_file(path: &Path, bytes: &[u8]) -> Result<(), ManifestError>
 
 /// Syncs a directory.
 pub(super) fn sync_directory(path: &Path) -> Result<(), ManifestError> {
-    at(path, File::open(path).and_then(|directory| directory.sync_all()))
+    at(path, files::sync_directory(path))
 }
 
 /// The exclusive lock of a backup directory.

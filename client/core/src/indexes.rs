@@ -6,7 +6,7 @@ use crate::report::Notice;
 use crate::settings::setting;
 use crate::statement::Statement;
 use beam_wire::message::indexes::{AllIndexes, ApiAllIndexes, BuildProgress};
-use beam_wire::message::search::{ApiIndexes, Indexes};
+use beam_wire::message::search::Indexes;
 use beam_wire::own::own_statement;
 use beam_wire::settings::{Analyzer, IndexDefinition, SPATIAL_INDEX, TextIndex};
 use beam_wire::{Name, Position, Term, TermId, Version};
@@ -76,7 +76,7 @@ impl Client {
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn text_indexes(&self) -> Result<Indexes, ClientError> {
-        self.ask_any(&ApiIndexes).await
+        self.ask_any(&ApiAllIndexes).await.map(AllIndexes::of_text_indexes)
     }
 
     /// Defines or drops the spatial index of a predicate, such as `geo:asWKT`. No answer depends on the index. Views build it in the
@@ -109,10 +109,7 @@ impl Client {
     /// As [`Client::api_load`] and [`Client::settings`].
     pub async fn indexes(&self) -> Result<IndexList, ClientError> {
         let client = self.for_one_call();
-        let reported = match client.ask_any(&ApiAllIndexes).await {
-            Err(ClientError::NodeTooOld { .. }) => client.text_indexes().await?.into(),
-            reported => reported?,
-        };
+        let reported = client.ask_any(&ApiAllIndexes).await?;
         let settings = client.settings(Position::Exact(reported.at)).await?;
         let texts =
             settings.text_indexes.into_iter().map(|(predicate, analyzer)| (IndexKind::Text(analyzer), predicate));

@@ -28,19 +28,6 @@ impl Client {
         Ok(contexts.collect())
     }
 
-    /// As [`Client::contexts`], for a load, which must not wait long for views that are behind or down. The error is a message.
-    ///
-    /// # Errors
-    /// If no view answers in time.
-    #[doc(hidden)]
-    pub async fn contexts_for_load(&self) -> Result<BTreeMap<String, String>, String> {
-        let client = self.within(ASK_TIMEOUT);
-        match client.contexts(Position::Latest).await {
-            Err(_) => client.contexts(Position::Recent).await.map_err(|error| error.to_string()),
-            Ok(contexts) => Ok(contexts),
-        }
-    }
-
     /// Stores the text of a JSON-LD context under its URL, in the place of an earlier one. The text is not checked.
     ///
     /// # Errors
@@ -61,6 +48,23 @@ impl Client {
     pub async fn remove_context(&self, url: &str) -> Result<Version, ClientError> {
         let statement = of_url(&format!("DELETE WHERE {{ {} }}", context("?old")), url)?;
         Ok(self.update_statement(&statement, None, false).await?.0.version)
+    }
+}
+
+/// Methods of [`Client`] that are not part of the SDK.
+#[easy_ext::ext(ContextCalls)]
+#[allow(async_fn_in_trait, reason = "it has one implementation")]
+pub impl Client {
+    /// As [`Client::contexts`], for a load, which must not wait long for views that are behind or down. The error is a message.
+    ///
+    /// # Errors
+    /// If no view answers in time.
+    async fn contexts_for_load(&self) -> Result<BTreeMap<String, String>, String> {
+        let client = self.within(ASK_TIMEOUT);
+        match client.contexts(Position::Latest).await {
+            Err(_) => client.contexts(Position::Recent).await.map_err(|error| error.to_string()),
+            Ok(contexts) => Ok(contexts),
+        }
     }
 }
 

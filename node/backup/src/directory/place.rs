@@ -3,6 +3,7 @@
 //! It is written after the manifest. Older releases do not write it, and an interrupted run leaves it behind: then the backup's
 //! last entry with data is the proof.
 
+use beam_wire::env::files::{self, Writers};
 use super::chunk;
 use super::manifest::{Manifest, ManifestError, at, sync_directory, write_file};
 use beam_wire::message::log::{LogIdentity, Place, Proposed};
@@ -11,7 +12,6 @@ use std::path::Path;
 use std::{fs, io};
 
 const FILE: &str = "place.json";
-const FILE_NEW: &str = "place.json.new";
 
 /// The last entry of a backup; none if it has no entries.
 pub fn of(directory: &Path, manifest: &Manifest) -> Result<Option<Place>, ManifestError> {
@@ -36,9 +36,8 @@ pub fn log_of(directory: &Path) -> Result<Option<LogIdentity>, ManifestError> {
 /// Replaces the file, durably.
 pub fn save(directory: &Path, place: &Place) -> Result<(), ManifestError> {
     let text = serde_json::to_string_pretty(place).expect("our structs serialize");
-    write_file(&directory.join(FILE_NEW), text.as_bytes())?;
-    at(directory, fs::rename(directory.join(FILE_NEW), directory.join(FILE)))?;
-    sync_directory(directory)
+    let path = directory.join(FILE);
+    at(&path, files::replace(&path, text.as_bytes(), files::ORDINARY, Writers::One))
 }
 
 fn load(directory: &Path) -> Result<Option<Place>, ManifestError> {

@@ -2,7 +2,8 @@
 
 use super::chunk::is_chunk_name;
 use super::manifest::{Locked, Manifest, ManifestError};
-use super::restore::{RestoreError, Restored, Target, restore};
+use crate::directory::{RestoreError, restore};
+use crate::restore::{Restored, Target};
 use super::verify::verify;
 use super::write::Writer;
 use beam_disk::Directory;
