@@ -1,5 +1,6 @@
 //! A client fetches the renewals of its certificate from the nodes.
 
+use beam_wire::internal::DirectoryInternals;
 use crate::certificate::{Certificate, Issuer};
 use crate::reload::URGENT_INTERVAL;
 use crate::{CertError, CredentialFiles, RELOAD_INTERVAL, Renewals};

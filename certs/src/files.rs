@@ -4,10 +4,9 @@ use beam_wire::env::files::{self, Writers};
 use crate::CertError;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::fs::{self};
+use std::io::{self};
+use std::path::Path;
 
 pub(crate) const CA_PEM: &str = "ca.pem";
 pub(crate) const CA_KEY: &str = "ca.key";

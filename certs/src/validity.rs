@@ -1,5 +1,6 @@
 //! When a certificate should be renewed.
 
+use beam_wire::internal::PeerInternals;
 use crate::authority::BACKDATED;
 use crate::certificate::{Certificate, split_chain};
 use crate::{CertificateReport, Credentials, Issuer};

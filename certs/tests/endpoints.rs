@@ -1,6 +1,7 @@
 //! Certificates between QUIC endpoints, in simulation: invalid ones are rejected within seconds, with a specific error on both
 //! sides, and valid ones expire and are renewed.
 
+use beam_wire::internal::EndpointInternals;
 use beam_certs::{Authority, Credentials, Revocations, Revoked, days};
 use beam_wire::database::Grant;
 use beam_wire::env::Env;

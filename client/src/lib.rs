@@ -84,8 +84,9 @@ pub use beam_wire::message::open::{Edit, Graphs, TransactionKey, TransactionKeyE
 pub use beam_wire::message::options::RequestOptions;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
+pub use beam_wire::message::search::{IndexProgress, Indexes};
 pub use beam_wire::quic::TraceContext;
-pub use beam_wire::settings::Isolation;
+pub use beam_wire::settings::{Analyzer, Isolation};
 pub use beam_wire::settings::{
     DEFAULT_GRAPH, Inference, LanguageTags, PrefixError, Ruleset, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH,
 };

@@ -8,6 +8,7 @@ pub mod checked;
 pub mod recover;
 pub mod view_disks;
 
+use beam_wire::internal::LiveTopologyInternals;
 use anyhow::{Context, Result};
 use beam_certs::{Authority, days};
 use beam_client::{Client, ClientOptions};

@@ -11,6 +11,7 @@
 #![deny(missing_docs)]
 
 pub mod env;
+pub mod internal;
 pub mod load;
 pub mod message;
 pub mod mutant;

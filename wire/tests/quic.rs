@@ -2,6 +2,8 @@
 
 mod common;
 
+use beam_wire::internal::PeersSharing;
+use beam_wire::internal::PeerInternals;
 use beam_certs::{Authority, days};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimDns;

@@ -1,5 +1,6 @@
 //! Tests of certificates that name their databases.
 
+use beam_wire::internal::TlsInternals;
 use super::{authority, env};
 use crate::authority::{key_pair, leaf_params, new_key};
 use crate::certificate::Certificate;

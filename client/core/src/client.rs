@@ -1,5 +1,8 @@
 //! The client: its options, and the state that all of its calls share.
 
+use beam_wire::internal::PeersSharing;
+use beam_wire::internal::PeersInternals;
+use beam_wire::internal::DirectoryFollowing;
 use crate::copies::UnsentIds;
 use crate::error::{ClientError, ConfigError};
 use crate::nodes::ApiNodes;

@@ -2,6 +2,7 @@
 //!
 //! The `beam` command line uses the same code, and so has the same defaults.
 
+use crate::internal::ClientInternals;
 use crate::client::lock;
 use crate::client::{Client, ClientOptions, DEFAULT_TIMEOUT};
 use crate::error::{ClientError, ConfigError};

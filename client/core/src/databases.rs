@@ -3,6 +3,7 @@
 //! A client knows its database by name alone, and api nodes resolve the name for each call. So a client outlives a drop, and then uses
 //! the next database of that name.
 
+use beam_wire::internal::EndpointInternals;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;

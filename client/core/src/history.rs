@@ -8,7 +8,7 @@ use beam_wire::message::Call;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::database::InDatabase;
 use beam_wire::message::history::{ApiDifference, ApiHistory, ApiPast, ApiVersionAt, History, Past, Subset};
-use beam_wire::message::loads::{ApiHistoryRows, HistoryPage, HistoryRow, HistoryRows, LoadId};
+use beam_wire::message::loads::{ApiHistoryRows, HistoryRows, LoadId};
 use beam_wire::message::request::{ChangesOptions, DifferenceRequest};
 use beam_wire::quic::{CallOptions, Caller};
 use beam_wire::time::When;

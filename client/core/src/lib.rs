@@ -1,10 +1,11 @@
 //! The client of a cluster: all that the SDK `beam-client` exports, and the calls that only Beam's own programs make.
 //!
-//! Those are in traits, which the SDK does not export, so they may change in any release.
+//! Those are in the traits of [`internal`].
 
 #![deny(missing_docs)]
 
 mod answer;
+pub mod internal;
 mod backup;
 mod bulk;
 mod client;

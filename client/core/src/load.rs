@@ -6,6 +6,8 @@
 
 mod same_database;
 
+use crate::internal::NamedLoadCalls;
+use crate::internal::ClientErrorInternals;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::named_load::NamedLoad;

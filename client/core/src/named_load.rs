@@ -1,5 +1,7 @@
 //! Loads that are one row of the history, and are reverted as one. [`beam_wire::load`] says how their transactions are marked.
 
+use beam_wire::internal::PeerInternals;
+use beam_wire::internal::ReceiptInternals;
 use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::load::LOADS_IN_FLIGHT;

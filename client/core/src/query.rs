@@ -1,5 +1,6 @@
 //! Queries, and the status of the cluster.
 
+use beam_wire::internal::PeerInternals;
 use crate::answer::{Answer, QueryResult};
 use crate::client::Client;
 use crate::error::ClientError;

@@ -7,6 +7,7 @@
 //!
 //! The text of a query or an update goes to a further node only while [`crate::exposure`] has room for it.
 
+use beam_wire::internal::PeerInternals;
 use crate::client::{Client, Inner, lock};
 use crate::error::{ClientError, time_limit};
 use crate::exposure::End;

@@ -1,5 +1,7 @@
 //! The settings of a database: whether queries read the union of all graphs, and its prefixes.
 
+use beam_wire::internal::IsolationInternals;
+use beam_wire::internal::RulesetInternals;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;

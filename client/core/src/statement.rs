@@ -37,7 +37,7 @@ pub struct Statement {
     /// See [`Statement::delete_from_all_graphs`].
     pub deletes_from_all_graphs: bool,
     /// The graphs that an update changes where it names none, for RDF4J's protocol.
-    pub template_graphs: TemplateGraphs,
+    pub(crate) template_graphs: TemplateGraphs,
     /// The shapes of a validation, with the hash of the text that stands for them.
     pub(crate) validation: Option<(Validation, SetHash)>,
 }
@@ -209,4 +209,18 @@ fn may_begin_url(rest: &[u8]) -> bool {
     let (word, after) = rest.split_at(rest.iter().take(256).take_while(is_in_prefix).count());
     matches!((word, after), ([], [b'<' | b'?' | b'$' | b'#', ..]) | (_, [b':', ..]))
         || word.eq_ignore_ascii_case(b"SILENT")
+}
+
+/// Methods of [`Statement`] that are not part of the SDK.
+#[easy_ext::ext(StatementInternals)]
+pub impl Statement {
+    /// The graphs that an update changes where it names none, for RDF4J's protocol.
+    fn template_graphs(&self) -> &TemplateGraphs {
+        &self.template_graphs
+    }
+
+    /// Sets [`StatementInternals::template_graphs`].
+    fn set_template_graphs(&mut self, graphs: TemplateGraphs) {
+        self.template_graphs = graphs;
+    }
 }

@@ -11,6 +11,7 @@
 //! retained, so that is checked first. A key that was created at a removed index is rejected until the log has reached that index
 //! again: a generated key is then replaced by a new one, because no other client knows it.
 
+use beam_wire::internal::PeerInternals;
 use crate::client::{Client, lock};
 use crate::copies::Copies;
 use crate::error::ClientError;

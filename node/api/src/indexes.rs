@@ -14,7 +14,7 @@ use beam_remote::view::{Asking, Views};
 use beam_wire::database::{Catalog, Database};
 use beam_wire::env::Env;
 use beam_wire::message::indexes::{AllIndexes, BuildProgress, ViewAllIndexes};
-use beam_wire::message::{Kind, database};
+use beam_wire::message::database;
 use beam_wire::{CallError, DatabaseId, LogIndex, Name, Position, Version};
 use futures::future::join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};

@@ -1,5 +1,6 @@
 //! The route of transactions that a client has encoded, and of their parts.
 
+use beam_wire::internal::BulkInternals;
 use crate::write::verdict::{check_triple_terms, still_known, too_large, wrong_epoch};
 use crate::write::{
     AwaitVerdict, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, Written,

@@ -81,7 +81,8 @@ impl ExitCode {
 pub const UNAVAILABLE_CODES: [Code; 5] =
     [Code::Unavailable, Code::NoQuorum, Code::Deadline, Code::Disconnected, Code::Overloaded];
 
-fn is_broken_pipe(error: &anyhow::Error) -> bool {
+/// Whether the reader of the output has left.
+pub fn is_broken_pipe(error: &anyhow::Error) -> bool {
     let is_broken = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::BrokenPipe;
     error.chain().any(|cause| match cause.downcast_ref() {
         // `#[error(transparent)]` leaves the I/O error out of the chain.

@@ -114,7 +114,7 @@ fn tip(word: &str, beam: &Command) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::command;
+    use crate::arguments::command;
     use super::*;
 
     #[test]

@@ -1,5 +1,6 @@
 //! Which nodes have certificates that were not renewed in time.
 
+use beam_wire::internal::DirectoryInternals;
 use beam_certs::Validity;
 use beam_wire::Name;
 use beam_wire::env::Env;

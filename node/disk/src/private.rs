@@ -1,8 +1,8 @@
 //! Files and directories that only their owner may read: the data of a node, and the keys beside it.
 
 use beam_wire::env::files::{self, Writers};
-use std::fs::{self, DirBuilder, OpenOptions, Permissions};
-use std::io::{self, Write};
+use std::fs::{self, DirBuilder, Permissions};
+use std::io::{self};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 

@@ -3,6 +3,7 @@
 //! An api node tries what a request would need: it reads from a replica of each partition, and for writes asks the log and the disks.
 //! That takes no slot of a query, so busy gateways do not all leave their pool at once.
 
+use beam_client_core::internal::StatusCalls;
 use crate::access::Access;
 use crate::drain::Drain;
 use crate::http::body::{Response, whole};

@@ -32,7 +32,6 @@ pub mod page;
 mod pipeline;
 mod protocols;
 mod rights;
-#[doc(hidden)]
 pub mod routes;
 pub mod scrape;
 pub mod server;

@@ -1,5 +1,7 @@
 //! The state of the whole cluster, for Prometheus and the cluster page.
 
+use beam_client_core::internal::StatusCalls;
+use beam_client_core::internal::BackupCalls;
 use crate::access::Caller;
 use crate::http::body::Response;
 use crate::http::encoding::Coding;
@@ -7,7 +9,8 @@ use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::rights::Right;
 use crate::tls::Tls;
-use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, BackupDetails, Client, ClientError, Past, Suspect};
+use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Past, Suspect};
+use beam_client_core::{BackupDetails};
 use beam_control::expiry::Expiring;
 use beam_control::health::{Health, Reports, diagnose};
 use beam_control::telemetry::audit::Audit;

@@ -6,7 +6,8 @@
 //! the facts are in, and one of them; and the file still begins with the same facts.
 
 use beam_wire::env::files::{self, Writers};
-use beam_client::{Client, ClientError, LoadId};
+use beam_client::{Client, ClientError};
+use beam_client_core::{LoadId};
 use beam_rdf::batch::Mark;
 use beam_rdf::write::text;
 use beam_wire::message::api::Shape;
@@ -14,7 +15,7 @@ use beam_wire::own::own_statement;
 use beam_wire::{Code, Epoch, LogIndex, Position, Term, Version};
 use serde::{Deserialize, Serialize};
 use std::fs;
-use std::io::{self, Write};
+use std::io::{self};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 

@@ -78,7 +78,6 @@ use beam_wire::quic::directory::Directory;
 use beam_wire::quic::{Incoming, Peers};
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use std::pin::pin;
 use std::sync::Arc;
 
 /// One log node. It lives as long as the tasks of its [`Env`].

@@ -44,7 +44,7 @@ pub(super) fn serve(log: &Log, call: Incoming) -> Answer<'_> {
         RaftVote => streams(vote),
         RaftSnapshot => streams(snapshot),
         RaftTransfer => streams(transfer),
-        else => unknown("log nodes", &call),
+        _ => unknown("log nodes", &call),
     })
 }
 

@@ -8,7 +8,7 @@ use beam_disk::private;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::message::contain::{Incident, NodeSuspects, QueryText, Suspect};
-use beam_wire::quic::{Incoming, Peer, Peers};
+use beam_wire::quic::{Handle, Peer, Peers};
 use beam_wire::{CallError, Code, Name, codec};
 use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard, ShardedLockWriteGuard};
 use futures::future::join_all;
@@ -131,8 +131,7 @@ impl Quarantine {
     }
 
     /// Receives a list, and replies with the merged one once that is saved.
-    pub async fn serve(self: &Arc<Self>, env: &Env, call: Incoming) -> Result<(), CallError> {
-        let mut call = call.open::<NodeSuspects>()?;
+    pub async fn serve(self: &Arc<Self>, env: &Env, mut call: Handle<NodeSuspects>) -> Result<(), CallError> {
         let received = std::mem::take(&mut call.request.suspects);
         let is_from_client = call.peer.identity.client_role().is_some();
         let is_erasing = is_from_client && received.iter().any(|suspect| suspect.query.fingerprint == ERASURE);

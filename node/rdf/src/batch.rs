@@ -6,6 +6,7 @@
 
 mod fill;
 
+use beam_wire::internal::EnvInternals;
 use super::read::{CHUNK_BYTES, Quad, Quads, ReadError};
 use beam_wire::command::Builder;
 use beam_wire::env::Env;

@@ -8,3 +8,5 @@ pub mod discovery;
 pub mod local;
 pub mod node;
 mod trust;
+
+pub use trust::deliver_renewals;

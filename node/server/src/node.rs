@@ -5,6 +5,7 @@
 //! only the log role out of service, until it works again.
 
 mod audit;
+mod calls;
 mod config;
 mod log_role;
 mod memory;
@@ -16,8 +17,8 @@ mod start;
 mod turns;
 mod vitals;
 
-pub(crate) use memory::memory_limit_bytes;
-pub use memory::{GatewayPlace, MemoryPlan};
+use beam_client_core::internal::StatusCalls;
+pub use memory::{GatewayPlace, MemoryPlan, memory_limit_bytes};
 pub use readiness::{NotReady, Readiness};
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
 
@@ -223,7 +224,7 @@ impl Node {
         let scratch_directory = options.data.clone().unwrap_or_else(std::env::temp_dir);
         let trust = Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
         let roles =
-            Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone(), options.audit));
+            Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone(), options.audit);
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks().serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory)).detach();

@@ -7,7 +7,8 @@
 
 mod renewals;
 
-pub use renewals::deliver;
+pub use renewals::deliver_renewals;
+
 
 use anyhow::Result;
 use beam_certs::{
@@ -17,7 +18,7 @@ use beam_certs::{
 use beam_wire::env::Env;
 use beam_wire::message::node::{NodeRevocations, NodeRevocationsReply};
 use beam_wire::probe::{Branch, reached};
-use beam_wire::quic::{Endpoint, Incoming, Peer, Peers};
+use beam_wire::quic::{Endpoint, Handle, Peer, Peers};
 use beam_wire::{CallError, Code, Name};
 use futures::future::join_all;
 use renewals::Stored;
@@ -146,8 +147,7 @@ impl Trust {
     }
 
     /// Receives revocations, and returns all that this node has.
-    pub async fn serve(&self, call: Incoming) -> Result<(), CallError> {
-        let mut call = call.open::<NodeRevocations>()?;
+    pub async fn serve_revocations(&self, mut call: Handle<NodeRevocations>) -> Result<(), CallError> {
         let list: Revocations =
             call.request.list.parse().map_err(|why: String| CallError::never(Code::Invalid, why))?;
         self.revoke(&list).await.map_err(|e| CallError::elsewhere(Code::Internal, format!("{e:#}")))?;

@@ -1,5 +1,6 @@
 //! Filling a store with data copied from other views, from a backup or from its old files, instead of from the log.
 
+use beam_wire::internal::FactInternals;
 use super::Result;
 use super::error::StorageError;
 use super::progress::Progress;

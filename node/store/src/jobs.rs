@@ -3,6 +3,7 @@
 //! No job changes what a reader finds. A [`Job`] writes its file without a lock, for as long as that takes; then the state is
 //! switched. A crash leaves a file that the next start removes.
 
+use beam_wire::internal::SizesInternals;
 use super::Result;
 use super::activity::Activity;
 use super::files::Held;

@@ -1,5 +1,6 @@
 //! Compares views with a model of them.
 
+use beam_wire::internal::PatternInternals;
 use self::model::{Attempt, Model};
 use super::apply::{Applied, Applier, ApplyError, ApplyOptions, Run};
 use super::integrity::{Scan, compute_checksums};

@@ -9,6 +9,9 @@
 //!
 //! It does not simulate the HTTP gateway, the time that computing takes between two awaits, or nodes of older releases.
 
+// The compiler follows the future of a whole node to see that it is `Send`.
+#![recursion_limit = "256"]
+
 mod backups;
 mod batch;
 mod chance;

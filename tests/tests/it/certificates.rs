@@ -1,5 +1,6 @@
 //! Certificates expire and are revoked while a cluster runs.
 
+use beam_wire::internal::DirectoryInternals;
 use anyhow::{Context, ensure};
 use beam_certs::{Credentials, Revocations, Revoked, days};
 use beam_control::expiry::survey;

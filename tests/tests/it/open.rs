@@ -1,5 +1,6 @@
 //! Transactions over several calls. The simulator checks them under faults, and the tests of RDF4J through gateways.
 
+use beam_client_core::internal::OpenTransactionInternals;
 use crate::repartition::partition_into;
 use anyhow::{Context, Result, ensure};
 use beam_client::{

@@ -1,5 +1,6 @@
 //! Views with corrupt or divergent data are detected, named and rebuilt while queries continue.
 
+use beam_client_core::internal::StatusCalls;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
 use beam_control::verify::compare::What;

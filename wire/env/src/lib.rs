@@ -13,6 +13,7 @@
 #![deny(missing_docs)]
 
 mod control;
+pub mod internal;
 mod dns;
 pub mod files;
 mod random;

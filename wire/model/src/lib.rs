@@ -6,6 +6,7 @@
 #![deny(missing_docs)]
 
 pub mod codec;
+pub mod internal;
 pub mod command;
 pub mod database;
 pub mod error;

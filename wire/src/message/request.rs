@@ -505,11 +505,9 @@ options! {
     }
 }
 
-/// Methods of [`PartialOptions`] that are not part of the SDK.
-#[easy_ext::ext(PartialOptionsInternals)]
-pub impl PartialOptions {
+impl PartialOptions {
     /// Whether a view that knows none of these options returns the same rows.
-    fn are_ignorable(&self) -> bool {
+    pub fn are_ignorable(&self) -> bool {
         *self == PartialOptions { tenant: self.tenant.clone(), is_set: self.is_set, ..PartialOptions::default() }
     }
 }

@@ -46,11 +46,9 @@ pub struct Window {
     pub has_boxless: bool,
 }
 
-/// Methods of [`Window`] that are not part of the SDK.
-#[easy_ext::ext(WindowInternals)]
-pub impl Window {
+impl Window {
     /// Whether it has the geometries of other systems. Release 0.2.0 has hashes of 64 bits, and expects a grid in its own coordinates.
-    fn has_other_systems(&self) -> bool {
+    pub fn has_other_systems(&self) -> bool {
         self.has_boxless || self.system > u32::MAX.into()
     }
 }

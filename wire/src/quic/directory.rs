@@ -21,6 +21,8 @@ mod resolve;
 #[cfg(test)]
 mod tests;
 
+use crate::topology::Address;
+pub use follow::DirectoryFollowing;
 use super::Target;
 use crate::env::{DnsError, Env, SrvAnswer, Task, Watched};
 use crate::identity::Role;
@@ -73,6 +75,11 @@ pub struct NodeAddress {
 }
 
 impl NodeAddress {
+    /// Its IP addresses, or its host name.
+    pub fn addresses(&self) -> impl Iterator<Item = Address> {
+        self.addresses.iter().copied().map(Address::from)
+    }
+
     /// The target for a connection to exactly this node, in the role of its SRV record.
     pub fn target(&self) -> Target {
         Target {

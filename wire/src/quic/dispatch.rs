@@ -63,18 +63,18 @@ pub async fn streams<'a, N, C: Call>(
     handler(node, call.open()?).await
 }
 
-/// Returns the [`Answer`] to a call, by the row of its kind. `else` gives the answer to any other kind.
+/// Returns the [`Answer`] to a call, by the row of its kind. The last row gives the answer to any other kind.
 ///
 /// ```text
 /// dispatch!(log, call, {
 ///     LogInfo => replies(info),
 ///     RaftPipe => streams(replicate),
-///     else => unknown("log nodes", &call),
+///     _ => unknown("log nodes", &call),
 /// })
 /// ```
 #[macro_export]
 macro_rules! dispatch {
-    ($node:expr, $call:ident, { $($request:ident => $stage:ident($handler:expr),)+ else => $otherwise:expr $(,)? }) => {
+    ($node:expr, $call:ident, { $($request:ident => $stage:ident($handler:expr),)+ _ => $otherwise:expr $(,)? }) => {
         match $call.kind {
             $(<$request as $crate::message::Call>::KIND => {
                 let call = $crate::quic::dispatch::Unopened::<$request>::new($call);

@@ -1,5 +1,6 @@
 //! A UDP port for QUIC connections.
 
+use crate::internal::TlsInternals;
 use super::Tls;
 use super::congestion::CongestionConfig;
 use super::duplication::{DuplicatingSocket, LOOK_EVERY, Traffic};

@@ -1,5 +1,7 @@
 //! The connection pool of an endpoint: opens, accepts, reuses and closes connections, and serves the calls on them.
 
+use crate::internal::EndpointInternals;
+use crate::internal::PeerInternals;
 mod handshake;
 mod hosts;
 mod lifetime;
@@ -8,6 +10,7 @@ mod opened;
 mod outages;
 mod places;
 
+pub use neighbour::PeersSharing;
 pub(super) use lifetime::Lifetime;
 pub use neighbour::OwnNode;
 pub(super) use neighbour::{Neighbour, Start};

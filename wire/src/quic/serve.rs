@@ -1,5 +1,6 @@
 //! The server side of a call. The dispatcher checks permissions and deadlines before it invokes a service.
 
+use crate::internal::TasksInternals;
 use super::PeerInfo;
 use super::frame::{self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
 use super::untyped::{deadline, passed};

@@ -4,6 +4,8 @@
 //! an address of `100::/64`, which no network routes (RFC 6666), with a hash of the name. The process remembers the name of each
 //! placeholder that it has made, and [`Peers`](crate::quic::Peers) resolves that name whenever it connects. So a node whose IP
 //! address changes stays the same node for topologies and directories. Placeholders are never stored or sent.
+//!
+//! Only this crate converts them. Other code asks [`Node::address`](super::Node::address()) for an [`Address`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -60,6 +62,27 @@ impl Address {
             Address::Ip(_) => None,
             Address::Host { name, .. } => Some(name),
         }
+    }
+
+    /// The UDP port.
+    pub fn port(&self) -> u16 {
+        match self {
+            Address::Ip(address) => address.port(),
+            Address::Host { port, .. } => *port,
+        }
+    }
+
+    /// The same host with another port.
+    pub fn with_port(&self, port: u16) -> Address {
+        match self {
+            Address::Ip(address) => Address::Ip(SocketAddr::new(address.ip(), port)),
+            Address::Host { name, .. } => Address::Host { name: name.clone(), port },
+        }
+    }
+
+    /// Whether both have the same IP address, or the same host name.
+    pub fn is_on_host_of(&self, other: &Address) -> bool {
+        self.with_port(other.port()) == *other
     }
 
     /// Whether only this machine reaches it: an address of loopback, or a name of `localhost` (RFC 6761, section 6.3).
@@ -166,6 +189,16 @@ mod tests {
         assert_eq!(field("DB1.Example.org:1"), field("db1.example.org:1"));
         assert_eq!(field("db1:1").ip(), field("db1:2").ip(), "both are on one machine");
         assert_ne!(field("db1:1"), field("db2:1"));
+    }
+
+    #[test]
+    fn a_host_has_many_ports() {
+        let address = |text: &str| text.parse::<Address>().unwrap();
+        assert_eq!(address("db1:1").with_port(2), address("db1:2"));
+        assert_eq!(address("[::1]:1").with_port(2), address("[::1]:2"));
+        assert!(address("DB1:1").is_on_host_of(&address("db1:2")));
+        assert!(!address("db1:1").is_on_host_of(&address("db2:1")));
+        assert!(!address("localhost:1").is_on_host_of(&address("127.0.0.1:1")));
     }
 
     #[test]

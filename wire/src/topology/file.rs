@@ -1,5 +1,6 @@
 //! Follows `topology.toml` while a process runs, and logs what each change has done.
 
+use crate::internal::LiveTopologyInternals;
 use super::{LiveTopology, Reloaded, read, read_text};
 use crate::env::Env;
 use crate::ids::Name;

@@ -28,6 +28,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use live::LiveTopologyInternals;
 pub use additions::Additions;
 pub use address::{Address, InvalidAddress};
 pub use dns::TopologyDns;
@@ -205,16 +206,21 @@ pub struct Node {
     /// The ranges that it holds, if it is a view. A spare has none.
     pub serves: Vec<Served>,
     /// The address at which clients and other nodes reach it. For a host name, this is a placeholder that Beam's own connections
-    /// resolve, and that other sockets cannot use: [`Address::from`] returns the name.
+    /// resolve, and that other sockets cannot use: [`Node::address()`] returns the name.
     pub address: SocketAddr,
     /// The listen address, if it differs from `address`: behind a NAT, or on all interfaces.
     pub bind: Option<SocketAddr>,
 }
 
 impl Node {
+    /// The IP address or the host name at which clients and other nodes reach it.
+    pub fn address(&self) -> Address {
+        Address::from(self.address)
+    }
+
     /// The listen address. A node with a host name listens on all interfaces by default.
     pub fn bind(&self) -> SocketAddr {
-        self.bind.unwrap_or_else(|| match Address::from(self.address) {
+        self.bind.unwrap_or_else(|| match self.address() {
             Address::Ip(address) => address,
             Address::Host { port, .. } => (Ipv6Addr::UNSPECIFIED, port).into(),
         })

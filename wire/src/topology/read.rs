@@ -48,7 +48,7 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>, additions: &mut Addition
     let links = links(faults, &mut root, &datacenters);
     let nodes = nodes(faults, &mut root, &datacenters, &mut additions.log_spares);
     // Without a zone or host names, the servers would never be asked.
-    let has_host_names = nodes.iter().any(|node| super::Address::from(node.address).host_name().is_some());
+    let has_host_names = nodes.iter().any(|node| node.address().host_name().is_some());
     let needs_zone = !dns.servers.is_empty() && !has_host_names;
     let zone = if needs_zone { root.required::<Zone>("zone") } else { root.optional::<Zone>("zone") };
     root.end();

@@ -57,7 +57,7 @@ impl Topology {
     /// An address record for each node that has an IP address, in the order of the file.
     pub fn address_records(&self) -> Vec<AddressRecord> {
         let of_node = |node: &super::Node| {
-            let Address::Ip(address) = Address::from(node.address) else { return None };
+            let Address::Ip(address) = node.address() else { return None };
             Some(AddressRecord { host: host_name(&node.name, &node.datacenter, &self.zone), address: address.ip() })
         };
         self.nodes.iter().filter_map(of_node).collect()

@@ -1,5 +1,6 @@
 //! Samples of the calls about open transactions.
 
+use beam_wire::internal::TransactionKeyInternals;
 use super::values::version;
 use super::{Samples, hex};
 use beam_wire::message::open::*;

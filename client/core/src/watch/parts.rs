@@ -1,5 +1,6 @@
 //! A change stream that returns each version in parts, and continues on another api node if its own fails.
 
+use beam_wire::internal::CallerInternals;
 use super::options::{After, FeedOptions};
 use crate::client::{Client, lock};
 use crate::error::ClientError;

@@ -1,5 +1,6 @@
 //! Lists the databases that a caller may use.
 
+use beam_wire::internal::HandleInternals;
 use super::Databases;
 use beam_wire::CallError;
 use beam_wire::message::database::{ApiDatabases, DatabaseList};

@@ -17,6 +17,7 @@ mod rows;
 mod times;
 mod undone;
 
+use beam_wire::internal::SubsetInternals;
 use crate::admit::Limit;
 use crate::database::did_not_exist;
 use crate::source::Sources;

@@ -6,6 +6,8 @@
 //! A node that does not hold the transaction cannot know whether a commit is still on its way to the log. So it searches the log, and
 //! aborts the transaction if it finds none. A commit that arrives after the abort is a duplicate of it, and fails.
 
+use beam_wire::internal::TransactionKeyInternals;
+use beam_wire::internal::IsolationInternals;
 use super::step::{Kept, KeptStep, Progress, Writer};
 use super::{Transaction, Transactions, lock};
 use crate::database::{Databases, Wanted};

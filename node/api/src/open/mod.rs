@@ -22,6 +22,7 @@ mod read;
 pub(crate) mod serve;
 mod step;
 
+use beam_wire::internal::TransactionKeyInternals;
 pub(crate) use read::Reading;
 
 use crate::database::Database;

@@ -1,5 +1,6 @@
 //! The handlers of the calls about the whole cluster.
 
+use beam_wire::internal::HandleInternals;
 use super::Served;
 use crate::status::without_counts;
 use crate::write::Sender;
@@ -9,7 +10,8 @@ use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, 
 use beam_wire::message::database::{ApiChangeDatabase, ApiDatabases};
 use beam_wire::message::health::ApiHealth;
 use beam_wire::message::history::ApiVersionAt;
-use beam_wire::message::metrics::{ApiMetrics, ApiQueries};
+use beam_wire::message::metrics::ApiMetrics;
+use beam_wire::message::query::ApiQueries;
 use beam_wire::message::open::ApiTransactions;
 use beam_wire::message::ownership::ApiBackupDetails;
 use beam_wire::message::repairs::ApiRepairs;

@@ -18,7 +18,8 @@ use beam_wire::message::history::{ApiPast, ApiVersionAt};
 use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::kind::{Admission, Server, about};
 use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
-use beam_wire::message::metrics::{ApiMetrics, ApiQueries};
+use beam_wire::message::metrics::ApiMetrics;
+use beam_wire::message::query::ApiQueries;
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep, ApiTransactions};
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
@@ -94,7 +95,7 @@ fn answer<'a>(served: &'a Served<'a>, call: Incoming) -> Answer<'a> {
         ApiReady => replies(cluster::ready),
         ApiBackupDetails => replies(cluster::backups),
         ApiMetrics => replies(cluster::metrics),
-        else => unknown("api nodes", &call),
+        _ => unknown("api nodes", &call),
     })
 }
 

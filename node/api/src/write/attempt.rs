@@ -1,5 +1,6 @@
 //! One attempt at a planned write: the stages in their order, up to the verdict.
 
+use beam_wire::internal::ReceiptInternals;
 use super::SettingsWrite;
 use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::decide::{Attempts, Sent};

@@ -18,7 +18,6 @@ use beam_disk::private;
 use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::receive::Bootstrap;
 use beam_remote::copy::replicas::can_bootstrap;
-use beam_remote::log::RemoteLog;
 use beam_remote::view::Views;
 use beam_wire::env::Env;
 use beam_wire::message::log::shared_up_to;

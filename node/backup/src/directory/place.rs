@@ -5,7 +5,7 @@
 
 use beam_wire::env::files::{self, Writers};
 use super::chunk;
-use super::manifest::{Manifest, ManifestError, at, sync_directory, write_file};
+use super::manifest::{Manifest, ManifestError, at};
 use beam_wire::message::log::{LogIdentity, Place, Proposed};
 use beam_wire::{LogIndex, Version};
 use std::path::Path;

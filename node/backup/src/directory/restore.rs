@@ -56,7 +56,7 @@ impl DirectoryBackup {
         &self.base.cluster
     }
 
-    pub(super) fn newest(&self) -> Version {
+    pub(crate) fn newest(&self) -> Version {
         self.log.end_version()
     }
 
@@ -106,7 +106,7 @@ impl DirectoryBackup {
         false
     }
 
-    pub(super) async fn restore_log(
+    pub(crate) async fn restore_log(
         &self,
         env: &Env,
         to: LogIndex,
@@ -131,7 +131,7 @@ impl DirectoryBackup {
         })
     }
 
-    pub(super) fn has_base_for(&self, RunningLog { history, end }: &RunningLog) -> Result<bool> {
+    pub(crate) fn has_base_for(&self, RunningLog { history, end }: &RunningLog) -> Result<bool> {
         let original = place::log_of(&log_in(Path::new(&self.path))).map_err(not_restorable)?;
         if original.is_some_and(|original| !descends_from(history, original)) {
             return Err(other_log(&self.path));
@@ -142,7 +142,7 @@ impl DirectoryBackup {
         Ok(history.first <= needs_log_after.next() && Some(self.oldest.index) <= shared)
     }
 
-    pub(super) async fn restore_view(&self, env: &Env, view: &ViewOptions, progress: &Progress) -> Result<()> {
+    pub(crate) async fn restore_view(&self, env: &Env, view: &ViewOptions, progress: &Progress) -> Result<()> {
         let target = ViewTarget::of(view);
         let store = target.open(env).await?;
         // With this mark, the next attempt discards what an interrupted one has written.

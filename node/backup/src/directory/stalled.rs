@@ -3,6 +3,7 @@
 //! An ordinary copy takes the version of any view, and waits until the others reach it. Here the version is the newest that every range
 //! has already.
 
+use beam_wire::internal::PeerInternals;
 use super::base::{Base, EVERYTHING};
 use super::database::DatabaseError;
 use beam_remote::copy::begin::take_checkpoint;

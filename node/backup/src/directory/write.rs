@@ -190,7 +190,7 @@ async fn written<T: Send + 'static>(
 }
 
 /// The first entry that all responding log nodes have.
-pub(super) async fn first(env: &Env, log: &RemoteLog, idle: Duration) -> Result<LogIndex, BackupError> {
+pub(crate) async fn first(env: &Env, log: &RemoteLog, idle: Duration) -> Result<LogIndex, BackupError> {
     let deadline = env.now() + idle;
     let nodes = log.nodes();
     let asked = futures::future::join_all(nodes.iter().map(|node| log.info(&node.node, deadline))).await;

@@ -4,7 +4,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use beam_wire::env::files::{self, Draft, Writers};
 use std::os::unix::fs::PermissionsExt;
 

@@ -1,5 +1,11 @@
 //! How commands connect to a cluster: topology, certificate, and the client SDK.
 
+use beam_wire::internal::TlsInternals;
+use beam_wire::topology::{Address, Node};
+use beam_wire::internal::LiveTopologyInternals;
+use beam_wire::internal::PeersInternals;
+use beam_wire::internal::DirectoryFollowing;
+use beam_client_core::internal::ClientInternals;
 use crate::output::logging::note;
 use crate::process::signals::StopSignals;
 use anyhow::{Context, Result, anyhow, bail};
@@ -71,7 +77,9 @@ pub fn resolver(topology: &Topology) -> Result<Arc<Resolver>> {
 
 /// A port from which all nodes of a topology can be reached.
 pub fn open_endpoint(env: &Env, topology: &Topology, tls: Tls) -> Result<Endpoint> {
-    let local = if topology.nodes.iter().any(|n| n.address.is_ipv6()) { "[::]:0" } else { "0.0.0.0:0" };
+    // A host name may have addresses of either kind.
+    let is_ipv4 = |node: &Node| matches!(node.address(), Address::Ip(address) if address.is_ipv4());
+    let local = if topology.nodes.iter().all(is_ipv4) { "0.0.0.0:0" } else { "[::]:0" };
     let options = EndpointOptions::wan(env.random());
     Ok(Endpoint::open(env, local.parse().expect("an address"), tls, options)?)
 }

@@ -7,6 +7,7 @@ pub mod gateway;
 pub mod nodes;
 mod request;
 
+use crate::client::request::OnCommit;
 pub use request::{At, Feed, Notice, Sparql, Updated};
 
 use crate::options::database::DatabaseConnection;
@@ -55,7 +56,7 @@ pub trait Database {
     async fn plan(&self, query: &Sparql<'_>, at: &At, analyze: bool) -> Result<QueryPlan>;
 
     /// Runs an update, and passes on what it did. With `archived`, it returns only once a continuous backup has the update.
-    async fn update(&self, update: &Sparql<'_>, archived: bool, report: &dyn Fn(&Updated)) -> Result<Updated>;
+    async fn update(&self, update: &Sparql<'_>, archived: bool, report: OnCommit<'_>) -> Result<Updated>;
 
     /// Loads files, unless `interrupt` ends first. `arguments` are the paths on the command line, by which a load is resumed.
     async fn load(&self, job: Job, arguments: &[PathBuf], interrupt: LocalBoxFuture<'_, ()>) -> Result<Summary>;

@@ -48,6 +48,9 @@ impl At {
     }
 }
 
+/// Is called as soon as an update has committed, before a wait for its backup.
+pub type OnCommit<'a> = &'a dyn Fn(&Updated);
+
 /// What an update did.
 pub struct Updated {
     pub version: Version,

@@ -7,7 +7,6 @@ mod inspect;
 pub mod restoring;
 mod write;
 
-pub use inspect::verify;
 
 use crate::client::connection::{Connection, topology_at};
 use crate::options::report::Report;

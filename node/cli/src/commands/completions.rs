@@ -1,6 +1,6 @@
 //! `beam completions`: prints the script with which a shell completes commands and options.
 
-use crate::command;
+use crate::arguments::command;
 use anyhow::Result;
 use clap_complete::{Shell, generate};
 

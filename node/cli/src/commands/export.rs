@@ -1,9 +1,10 @@
 //! `beam export`: writes a database, or one graph, as an RDF file or as a directory of Parquet files.
 
+use beam_client_core::internal::CatalogCalls;
 mod target;
 
 use super::backup::bucket::BucketArgs;
-use super::query::position_of;
+use crate::client::nodes::position_of;
 use crate::client::connection::{Connection, topology_at};
 use crate::exit::ExitCode;
 use crate::options::database::DatabaseArg;
@@ -317,7 +318,7 @@ struct Asked {
 async fn ask_cluster(args: &Args) -> Result<Asked> {
     let (client, _) = args.connection.open().await?;
     let client = client.database(args.database.name().as_str());
-    let position = position_of(&args.at, &client).await?;
+    let position = position_of(args.at.parse().context("--at")?, &client).await?;
     let version = client.query_all("ASK {}", position).await?.version;
     let settings = client.settings(Position::Exact(version)).await?;
     let graph = match args.graph() {

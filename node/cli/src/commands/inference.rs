@@ -1,10 +1,11 @@
 //! `beam inference check`: lists the axioms that queries do not follow.
 
-use super::query::{Format, Found, position_of, print};
+use crate::client::nodes::position_of;
+use crate::output::results::{Format, Found, print};
 use crate::options::database::{DatabaseConnection, option_in_hints};
 use crate::options::sparql;
 use crate::process::threads::runtime;
-use anyhow::Result;
+use anyhow::{Context, Result};
 use beam_client::{Ruleset, Settings, Statement};
 
 #[derive(clap::Args)]
@@ -30,7 +31,7 @@ enum Command {
 
 pub fn run(Args { command: Command::Check { at, format, connection } }: Args) -> Result<()> {
     runtime()?.block_on(connection.with_client(async |client| {
-        let position = position_of(&at, client).await?;
+        let position = position_of(at.parse().context("--at")?, client).await?;
         let settings = client.settings(position).await?;
         match settings.ruleset {
             Ruleset::None => {

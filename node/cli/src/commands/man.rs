@@ -1,6 +1,6 @@
 //! `beam man`: man pages.
 
-use crate::command;
+use crate::arguments::command;
 use anyhow::{Context, Result};
 use std::io::Write;
 use std::path::PathBuf;

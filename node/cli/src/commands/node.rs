@@ -3,6 +3,7 @@
 mod monitoring;
 mod turns;
 
+use beam_wire::internal::LiveTopologyInternals;
 use crate::client::connection::{default_node_certs, resolver, topology_at};
 use crate::exit::with_port_hint;
 use crate::options::audit::AuditArgs;

@@ -1,5 +1,6 @@
 //! `beam repairs`: lists what the cluster has done by itself, and pauses that.
 
+use beam_client_core::internal::StatusCalls;
 use crate::client::connection::Connection;
 use crate::options::duration;
 use crate::options::report::Report;

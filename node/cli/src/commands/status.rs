@@ -1,7 +1,10 @@
 //! `beam status`: the nodes of a cluster, what is wrong with them, and what to do about it.
 
+use beam_client_core::internal::CatalogCalls;
 mod software;
 
+use beam_client_core::internal::StatusCalls;
+use beam_client_core::internal::BackupCalls;
 use crate::client::connection::Connection;
 use crate::exit::ExitCode;
 use crate::options::report::Output;
@@ -21,7 +24,7 @@ use beam_wire::message::log::{LogInfoReply, LogStatusReply};
 use beam_wire::message::view::{ViewState, ViewStatusReply};
 use beam_wire::{CallError, Code, LogIndex, Name};
 use comfy_table::{Table, presets};
-use software::{self, NodeSoftware};
+use software::NodeSoftware;
 use std::time::Duration;
 
 /// How long log nodes may take to report details beyond what the api node knows of them.

@@ -1,6 +1,6 @@
 //! `beam validate`: checks a version against SHACL shapes, and prints the report.
 
-use super::query::position_of;
+use crate::client::nodes::position_of;
 use crate::options::database::DatabaseConnection;
 use crate::options::iri::{GraphUse, IriOption, iri_of};
 use crate::options::sparql;
@@ -62,7 +62,7 @@ pub fn run(args: Args) -> Result<()> {
     }
     let graph = args.graph.as_deref().map(IriOption::parse_graph).transpose().context("--graph")?;
     runtime()?.block_on(args.connection.with_client(async |client| {
-        let position = position_of(&args.at, client).await?;
+        let position = position_of(args.at.parse().context("--at")?, client).await?;
         let graph = match &graph {
             Some(graph) => Some(graph.graph(client, &[position], GraphUse::Ordinary).await.and_then(iri_of)?),
             None => None,

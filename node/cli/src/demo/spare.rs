@@ -1,5 +1,6 @@
 //! `beam demo --spare`: the machine of a voter dies, and a spare takes its vote.
 
+use beam_client_core::internal::StatusCalls;
 use super::disasters::{Disaster, DisasterReport};
 use super::tour::Tour;
 use super::{Options, topology_file};

@@ -34,8 +34,9 @@ fn with_option(command: Command) -> Command {
 
 #[cfg(test)]
 mod tests {
-    use crate::command;
-    use crate::commands::query;
+    use crate::arguments::command;
+    use crate::output::results::Format;
+    
     use crate::options::report::Output;
 
     /// The commands without a report, and what they do instead.
@@ -82,8 +83,8 @@ mod tests {
                 assert_eq!(output == Some(Output::Json), is_json, "{line} {spelling}");
             }
             for line in ["query x", "shell"] {
-                let format = parse(format!("beam {line} {spelling}")).remove_one::<query::Format>("format");
-                assert_eq!(format == Some(query::Format::Json), is_json, "{line} {spelling}");
+                let format = parse(format!("beam {line} {spelling}")).remove_one::<Format>("format");
+                assert_eq!(format == Some(Format::Json), is_json, "{line} {spelling}");
             }
             assert_eq!(parse(format!("beam demo {spelling}")).get_flag("json"), is_json, "{spelling}");
         }

@@ -123,7 +123,7 @@ impl ChangeOutput {
             }
         }
         // Whatever has closed the pipe may not have applied all that was written.
-        if !outcome.as_ref().is_err_and(crate::is_broken_pipe) {
+        if !outcome.as_ref().is_err_and(crate::exit::is_broken_pipe) {
             say_where_to_resume(self.place());
         }
         outcome

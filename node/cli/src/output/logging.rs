@@ -152,7 +152,7 @@ mod tests {
         assert_eq!(translated("warn,beam_node::http=debug"), "beam_gateway=debug,warn,beam_node::http=debug");
         assert_eq!(translated("beam_node::log::append"), "beam_log::append,beam_node::log::append");
         assert_eq!(translated("beam_node::recovery"), "beam_log::recovery::conduct,beam_node::recovery");
-        assert_eq!(translated("info,crate=off"), "info,crate=off");
+        assert_eq!(translated("info,beam_node::node=off"), "beam_server::node=off,info,beam_node::node=off");
         let all = translated("beam_node=info");
         assert!(
             ["log", "view", "api", "control"].iter().all(|name| all.contains(&format!("beam_{name}=info"))),

@@ -2,7 +2,7 @@
 
 use super::logging::note;
 use crate::options::database::option_in_hints;
-use beam_client::LoadId;
+use beam_client_core::LoadId;
 use beam_load::Observer;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,6 @@
 //! Gives the batches of a query their sizes.
 
+use beam_wire::internal::SizesInternals;
 use super::{Context, Cx};
 use crate::Result;
 use crate::rows::batch::{Batch, Rows, WEIGHT};

@@ -1,5 +1,6 @@
 //! Data on other nodes, read by look-ups.
 
+use beam_wire::internal::SizesInternals;
 use super::indexes::{Indexes, Proposed, WindowObjects};
 use super::overlay::Planned;
 use super::source::{BATCH_MAX, Fragments, Source};

@@ -1,5 +1,7 @@
 //! Looks up facts by patterns.
 
+use beam_wire::internal::PatternInternals;
+use beam_wire::internal::FactInternals;
 use super::in_range;
 use crate::{Question, Topic, ranges_of};
 use beam_remote::view::Asking;

@@ -1,5 +1,6 @@
 //! Asks views for the pieces of a query.
 
+use beam_wire::internal::PeerInternals;
 use super::Lookups;
 use super::traversals::{Neighbours, traverses};
 use crate::exposure::Exposure;

@@ -1,5 +1,6 @@
 //! Reads the facts of one pattern page by page. A page is named by its first fact, so any replica can send it.
 
+use beam_wire::internal::PatternInternals;
 use super::{Lookups, take_referrals};
 use crate::{Fanout, Question, Tally, Topic, ranges_of};
 use async_fn_stream::try_fn_stream;

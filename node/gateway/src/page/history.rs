@@ -2,6 +2,11 @@
 //!
 //! All of them read one graph, or all of them. So a token with rights on some graphs must name one.
 
+use beam_wire::internal::SubsetInternals;
+use beam_client_core::internal::RevertCalls;
+use beam_client_core::internal::NotUndoneCalls;
+use beam_client_core::internal::NamedLoadCalls;
+use beam_client_core::internal::HistoryCalls;
 use crate::http::body::{Incoming, Response, json};
 use crate::http::problem::Problem;
 use crate::pipeline::creation;
@@ -9,9 +14,8 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read::{parse_when, resolve};
 use crate::pipeline::write::{Change, write};
 use crate::rights::Right;
-use beam_client::{
-    Client, DEFAULT_GRAPH, HistoryPage, LoadId, LoadSpan, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When,
-};
+use beam_client::{Client, DEFAULT_GRAPH, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When};
+use beam_client_core::{HistoryPage, LoadId, LoadSpan};
 use beam_rdf::history::{self as documents, parse_node};
 use beam_wire::command::Builder;
 use beam_wire::message::history::HISTORY_MAX;

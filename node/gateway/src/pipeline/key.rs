@@ -5,6 +5,8 @@
 //!
 //! A write without a key has only the id of its transaction. If its outcome is unknown, the client gets that id as its key.
 
+use beam_wire::internal::ReceiptInternals;
+use beam_client_core::internal::SourceCalls;
 use crate::http::body::{Response, json};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;

@@ -6,6 +6,9 @@ mod findings;
 mod form;
 mod shapes;
 
+use beam_client_core::internal::StatusCalls;
+use beam_client_core::internal::NamedLoadCalls;
+use beam_client_core::internal::ContextCalls;
 pub use choices::{PARAMETERS, is_rdf_star, literals, odd_terms};
 pub use findings::Findings;
 pub use shapes::warn_of_shapes;
@@ -16,7 +19,8 @@ use crate::http::negotiate::{BINARY_RDF, GRAPHS, essence, list};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::share::Work;
-use beam_client::{Builder, BulkTransaction, LoadId, NamedLoad, Receipt};
+use beam_client::{Builder, BulkTransaction, Receipt};
+use beam_client_core::{LoadId, NamedLoad};
 use beam_engine::MEMORY_BYTES;
 use beam_rdf::read::{
     Allowance, Contexts, Encoding, Format, Neighbours, Options, PeerFormat, Progress, Quad, ReadError,

@@ -3,6 +3,8 @@
 //! [`write`] honours or refuses a key and preconditions, checks the caller's rights again before the commit, records the version, keeps
 //! the prefixes of an upload, and waits for a backup.
 
+use beam_client_core::internal::StatementInternals;
+use beam_client_core::internal::SourceCalls;
 use crate::http::body::Response;
 use crate::http::problem::Problem;
 use crate::pipeline::archived;
@@ -13,7 +15,8 @@ use crate::pipeline::precondition::{self, Subject};
 use crate::pipeline::read::Session;
 use crate::rights::Right;
 use crate::routes::Effect;
-use beam_client::{Advance, BulkTransaction, Statement};
+use beam_client::{BulkTransaction, Statement};
+use beam_client_core::{Advance};
 use beam_wire::{TransactionId, Version, codec};
 use futures::future::BoxFuture;
 use hyper::header::HeaderValue;
@@ -166,7 +169,8 @@ fn request_of(statement: &Statement) -> u128 {
     let dataset = statement.scope.dataset.as_ref().map(|dataset| (&dataset.default, &dataset.named));
     let choices = json!([dataset, statement.options.union_default_graph, statement.options.infer]).to_string();
     // Version 0.1.0 has stored receipts with the hash of the first two parts.
-    let Statement { bindings, deletes_from_all_graphs, template_graphs, .. } = statement;
+    let Statement { bindings, deletes_from_all_graphs, .. } = statement;
+    let template_graphs = statement.template_graphs();
     let has_more = !bindings.is_empty() || *deletes_from_all_graphs || *template_graphs != Default::default();
     let more = has_more.then(|| codec::encode(&(bindings, deletes_from_all_graphs, template_graphs)));
     // The mark of a dialect may differ between attempts, because it depends on the settings.

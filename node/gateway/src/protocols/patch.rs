@@ -3,6 +3,7 @@
 //! The whole body is read before anything goes to the log, because a later row may undo an earlier one. A follower of another system
 //! names its source and two positions instead of an idempotency key, and the patch is committed only together with that step.
 
+use beam_client_core::internal::StatusCalls;
 use crate::access::Caller;
 use crate::http::body::{self, Incoming, Response, SizeLimit, empty, json};
 use crate::http::encoding::Coding;
@@ -18,7 +19,8 @@ use crate::pipeline::write::{Change, Draft, Facts, Gathered, write};
 use crate::protocols::store::request;
 use crate::rights::Right;
 use crate::share::Work;
-use beam_client::{Advance, Builder, BulkTransaction, FactChange};
+use beam_client::{Builder, BulkTransaction, FactChange};
+use beam_client_core::{Advance};
 use beam_rdf::read::patch::{Changes, Checks, EXPANSION_MAX, MEDIA_TYPE, PatchReader, Totals};
 use beam_rdf::read::{Allowance, Encoding, ReadError, Repairs};
 use beam_wire::{Code, Term, Version};

@@ -1,5 +1,6 @@
 //! What the topology says about the log now. It may change while the node runs.
 
+use beam_wire::internal::LiveTopologyInternals;
 use super::options::LogOptions;
 use crate::types::LogNode;
 use beam_wire::Role;

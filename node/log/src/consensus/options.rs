@@ -1,5 +1,6 @@
 //! The settings of a log node, and what they mean to openraft.
 
+use beam_wire::internal::LiveTopologyInternals;
 use super::timers::{MISSED_AFTER_HALVES, TimerSettings, Timers};
 use crate::recovery::new_epoch::AnnouncementBody;
 use crate::storage::options::StoreOptions;

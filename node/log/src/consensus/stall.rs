@@ -11,6 +11,7 @@
 //!
 //! So leadership moves only to links that have just proved to be much better, and does not bounce.
 
+use beam_wire::internal::PeerInternals;
 use super::commits::Commits;
 use super::fitness::SlowLinks;
 use super::group::{Group, names};

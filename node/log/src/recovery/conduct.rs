@@ -4,6 +4,7 @@
 //! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is interrupted, run it
 //! again: the new plan contains what is left to do.
 
+use beam_wire::internal::LiveTopologyInternals;
 use crate::recovery::logs::LEADER_SILENT_MS;
 use crate::recovery::plan::Plan;
 use crate::recovery::survey::{LogNodeState, Survey, ViewData};

@@ -1,5 +1,6 @@
 //! Makes some chunks into batches. Most lines repeat the words of earlier ones, and each word becomes a term only once.
 
+use beam_wire::internal::BuilderInternals;
 use crate::read::lines::Line;
 use crate::read::plain::{self, Words};
 use crate::read::{Chunk, Quad, ReadError, Source, fact_too_large};

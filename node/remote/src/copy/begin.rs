@@ -1,5 +1,6 @@
 //! Begins a copy: chooses the version, and copies the verdict checkpoint from which the log is followed later.
 
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::request::{CheckpointOptions, CheckpointRequest};
 use beam_wire::released::packs_checkpoints;
 use super::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
@@ -9,7 +10,6 @@ use super::target::Target;
 use crate::view::{Asking, View, Views};
 use beam_segments::Packed;
 use beam_wire::env::Env;
-use beam_wire::message::Kind;
 use beam_wire::message::view::{CheckpointChunk, Served};
 use beam_wire::{CallError, Code, LogIndex, Name, Version};
 use futures::StreamExt;

@@ -1,5 +1,6 @@
 //! A call to a view, from connecting to the last reply.
 
+use beam_wire::internal::PeerInternals;
 use super::EncodedReplies;
 use super::record::Waiting;
 use super::table::Shared;

@@ -1,5 +1,6 @@
 //! Follows what each view reports of itself.
 
+use beam_wire::internal::PeerInternals;
 use super::table::Shared;
 use beam_wire::env::Task;
 use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatusReply};

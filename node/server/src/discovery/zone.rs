@@ -1,7 +1,7 @@
 //! The zone of a topology as a file (RFC 1035, section 5).
 
 use super::SOA_SECONDS;
-use beam_wire::topology::{Address, AddressRecord, Node, SrvRecord, TTL, Topology, host_name};
+use beam_wire::topology::{AddressRecord, Node, SrvRecord, TTL, Topology, host_name};
 use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::net::IpAddr;
@@ -50,7 +50,7 @@ fn lines(topology: &Topology, mut lines: Vec<Line>) -> String {
 
 /// The name of a node in the zone, and the host name that it stands for. None if it has an IP address, or if both are the same.
 fn alias(node: &Node, zone: &str) -> Option<(String, String)> {
-    let target = Address::from(node.address).host_name()?.trim_end_matches('.').to_owned();
+    let target = node.address().host_name()?.trim_end_matches('.').to_owned();
     let host = host_name(&node.name, &node.datacenter, zone);
     (host != target).then_some((host, target))
 }

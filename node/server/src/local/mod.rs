@@ -13,6 +13,9 @@ pub mod template;
 pub mod traffic;
 pub mod wan;
 
+use beam_wire::internal::LiveTopologyInternals;
+use beam_wire::internal::PeersSharing;
+use beam_client_core::internal::ClientInternals;
 use crate::discovery::DnsServer;
 use crate::node::{Ending, FromBackup, Node, NodeOptions};
 use anyhow::{Context, Result};

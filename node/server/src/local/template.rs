@@ -7,9 +7,8 @@ use super::ports::lasting_ports;
 use anyhow::{Context, Result, ensure};
 use beam_wire::topology::{Address, Node, Topology};
 use beam_wire::{Name, Role};
-use std::fs::{self, File};
-use std::io::{self, Write};
-use std::net::SocketAddr;
+use std::fs::{self};
+use std::io::{self};
 use std::path::Path;
 
 /// The datacenter of a single node, unless the user names it.
@@ -42,8 +41,8 @@ const EXAMPLE_HEADER: &str = "\
 pub struct Machine {
     /// The name of its datacenter.
     pub datacenter: Name,
-    /// Its address, as in [`Node::address`], with the first of three ports.
-    pub address: SocketAddr,
+    /// Its address, with the first of three ports.
+    pub address: Address,
 }
 
 /// What a datacenter is for.
@@ -60,7 +59,7 @@ pub enum Kind {
 /// A single node with all roles, on a free port of loopback. It is named as the first view of a machine, which it becomes when the
 /// cluster grows.
 pub fn single_node(datacenter: &Name) -> Result<String> {
-    let node = node_table(datacenter, "1", &Role::ALL, lasting_ports(1)?);
+    let node = node_table(datacenter, "1", &Role::ALL, Address::Ip(lasting_ports(1)?));
     Ok(format!("{SINGLE_NODE_HEADER}{CLUSTER}{}{node}", datacenter_table(datacenter)))
 }
 
@@ -71,10 +70,11 @@ pub fn with_cluster(text: &str, cluster: &Name) -> String {
 
 /// The text of [`single_node`] with another free port. None if the user wrote the file, and so chose the port.
 pub fn with_other_port(text: &str, node: &Node) -> Result<Option<String>> {
-    if !text.starts_with(SINGLE_NODE_HEADER) || !node.address.ip().is_loopback() || node.bind.is_some() {
+    let is_loopback_ip = matches!(node.address(), Address::Ip(address) if address.ip().is_loopback());
+    if !text.starts_with(SINGLE_NODE_HEADER) || !is_loopback_ip || node.bind.is_some() {
         return Ok(None);
     }
-    with_address(text, node, lasting_ports(1)?).map(Some)
+    with_address(text, node, Address::Ip(lasting_ports(1)?)).map(Some)
 }
 
 /// A new cluster: a log node and two views on each machine, one of which is an api node, too.
@@ -104,9 +104,9 @@ pub fn write_example(file: &Path) -> Result<Topology> {
     let example = Topology::parse(EXAMPLE, "the built-in topology")?;
     let tables = &EXAMPLE[EXAMPLE.find("\n[log]").context("the built-in topology has no [log]")?..];
     let mut text = format!("{EXAMPLE_HEADER}{CLUSTER}{tables}");
-    let first = lasting_ports(example.nodes.len() as u16)?;
+    let first = Address::Ip(lasting_ports(example.nodes.len() as u16)?);
     for (port, node) in (first.port()..).zip(&example.nodes) {
-        text = with_address(&text, node, SocketAddr::new(first.ip(), port))?;
+        text = with_address(&text, node, first.with_port(port))?;
     }
     write(file, &text)
 }
@@ -123,8 +123,8 @@ pub fn write(file: &Path, text: &str) -> Result<Topology> {
 }
 
 impl Machine {
-    fn port(&self, offset: u16) -> SocketAddr {
-        SocketAddr::new(self.address.ip(), self.address.port().saturating_add(offset))
+    fn port(&self, offset: u16) -> Address {
+        self.address.with_port(self.address.port().saturating_add(offset))
     }
 
     fn tables(&self) -> String {
@@ -149,18 +149,17 @@ fn datacenter_table(datacenter: &Name) -> String {
     format!("\n[[datacenter]]\nname = \"{datacenter}\"\n")
 }
 
-fn node_table(datacenter: &Name, suffix: &str, roles: &[Role], address: SocketAddr) -> String {
+fn node_table(datacenter: &Name, suffix: &str, roles: &[Role], address: Address) -> String {
     let roles: Vec<&str> = roles.iter().map(|role| role.as_str()).collect();
-    let address = Address::from(address);
     format!(
         "\n[[node]]\nname = \"{datacenter}-{suffix}\"\ndatacenter = \"{datacenter}\"\nroles = {roles:?}\naddress = \"{address}\"\n"
     )
 }
 
-fn with_address(text: &str, node: &Node, address: SocketAddr) -> Result<String> {
-    let old = format!("\"{}\"", Address::from(node.address));
+fn with_address(text: &str, node: &Node, address: Address) -> Result<String> {
+    let old = format!("\"{}\"", node.address());
     ensure!(text.contains(&old), "the address of {} cannot be changed: write it as address = {old}", node.name);
-    Ok(text.replace(&old, &format!("\"{}\"", Address::from(address))))
+    Ok(text.replace(&old, &format!("\"{address}\"")))
 }
 
 #[cfg(test)]
@@ -174,7 +173,7 @@ mod tests {
     fn three_machines() -> Vec<Machine> {
         let machine = |n: u8| Machine {
             datacenter: format!("dc{n}").parse().unwrap(),
-            address: SocketAddr::from(([192, 0, 2, n], FIRST_PORT)),
+            address: Address::Ip(([192, 0, 2, n], FIRST_PORT).into()),
         };
         [1, 2, 3].map(machine).into()
     }

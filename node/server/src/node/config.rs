@@ -5,13 +5,18 @@
 //! from the one at which the asking api node reaches that peer. If all addresses agree, a report opens no connection.
 //! Host names are resolved for each report, since a node that restarts would have to resolve them, too.
 
+use beam_wire::internal::HandleInternals;
+use beam_wire::internal::PeerInternals;
+use beam_wire::internal::LiveTopologyInternals;
+use beam_wire::internal::PeersInternals;
+use beam_wire::internal::DirectoryInternals;
 use crate::trust::Trust;
 use beam_certs::Validity;
 use beam_wire::database::Grant;
 use beam_wire::env::Env;
 use beam_wire::message::config::{ClientCertificate, ConfigReport, NodeConfig, NodeConfigReply};
-use beam_wire::quic::{Directory, Incoming, Lane, NodeAddress, Peer, Peers};
-use beam_wire::topology::{Address, LiveTopology};
+use beam_wire::quic::{Directory, Handle, Lane, NodeAddress, Peer, Peers};
+use beam_wire::topology::LiveTopology;
 use beam_wire::{CallError, ClientRole, Name};
 use futures::future::join_all;
 use std::net::SocketAddr;
@@ -39,8 +44,7 @@ pub struct ConfigChecks {
 
 impl ConfigChecks {
     /// Answers [`NodeConfig`].
-    pub async fn serve(self: Arc<Self>, call: Incoming) -> Result<(), CallError> {
-        let mut call = call.open::<NodeConfig>()?;
+    pub async fn serve(self: Arc<Self>, mut call: Handle<NodeConfig>) -> Result<(), CallError> {
         let mut reports = match &call.request {
             NodeConfig::All => self.ask_all().await,
             NodeConfig::Own { reached } => vec![self.report(reached).await],
@@ -101,7 +105,7 @@ impl ConfigChecks {
                 Ok(checked) => checked.err()?.message,
                 Err(_) => {
                     let addresses: Vec<String> =
-                        node.addresses.iter().map(|at| Address::from(*at).to_string()).collect();
+                        node.addresses().map(|address| address.to_string()).collect();
                     format!("{}: timed out", addresses.join(", "))
                 }
             };

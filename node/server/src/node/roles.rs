@@ -1,6 +1,8 @@
 //! The roles that a node runs: which of them serves a call, and what they report together.
 
-use super::audit;
+use beam_wire::internal::IncomingInternals;
+use beam_client_core::internal::StatusCalls;
+use super::{audit, calls};
 use super::config::ConfigChecks;
 use super::restore::Step;
 use super::turns::Turn;
@@ -15,21 +17,18 @@ use beam_quarantine::Guard;
 use beam_view::ViewRole;
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::Kind;
-use beam_wire::message::contain::NodeRequest;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::kind::{Server, about};
-use beam_wire::message::metrics::{NodeMetrics, NodeMetricsReply};
-use beam_wire::message::node::{NodeKinds, NodeKindsReply};
+use beam_wire::message::metrics::NodeMetricsReply;
 use beam_wire::message::space::{NodeSpace, NodeSpaceReply};
 use beam_wire::message::support::Support;
-use beam_wire::message::turn::{NodeTurn, Standing};
-use beam_wire::message::vitals::{NodeVitals, Vitals};
+use beam_wire::message::vitals::Vitals;
 use beam_wire::quic::{Incoming, PeerInfo, Peers, Service};
 use beam_wire::topology::{self, Topology};
 use beam_wire::{CallError, Code, Name};
 use futures::future::{BoxFuture, FutureExt, OptionFuture};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, Weak};
 use std::time::Duration;
 
 /// How long a stopping view may take to save its state.
@@ -37,13 +36,14 @@ const STOP_WITHIN: Duration = Duration::from_secs(5);
 
 /// Dispatches each call to its role.
 pub struct Roles {
-    env: Env,
+    this: Weak<Roles>,
+    pub env: Env,
     /// In Unix time.
     started: Duration,
     calls: Arc<Calls>,
     audit: Option<Audit>,
     hello: Hello,
-    trust: Arc<Trust>,
+    pub trust: Arc<Trust>,
     pub guard: Guard,
     pub turn: Watched<Turn>,
     running: RwLock<Running>,
@@ -86,7 +86,7 @@ impl Roles {
         trust: Arc<Trust>,
         guard: Guard,
         audit: Option<Audit>,
-    ) -> Roles {
+    ) -> Arc<Roles> {
         let hello = Hello {
             cluster: topology.cluster.clone(),
             epoch: None,
@@ -100,7 +100,8 @@ impl Roles {
         };
         let calls = Calls::new(env, node.name.clone(), node.datacenter.clone());
         let (name, datacenter) = (node.name.clone(), node.datacenter.clone());
-        Roles {
+        Arc::new_cyclic(|this| Roles {
+            this: this.clone(),
             vitals: Mutex::new(Vitals { node: name, datacenter, counters: Default::default(), ailments: Vec::new() }),
             env: env.clone(),
             started: env.unix_time(),
@@ -111,7 +112,7 @@ impl Roles {
             guard,
             turn: Watched::default(),
             running: RwLock::default(),
-        }
+        })
     }
 
     pub fn running(&self) -> RwLockReadGuard<'_, Running> {
@@ -244,7 +245,10 @@ impl Roles {
     /// None if the role for the call does not run.
     fn dispatch(&self, call: Incoming) -> Option<Serving> {
         match about(call.kind).server {
-            Server::Node => self.serve_for_node(call),
+            Server::Node => {
+                let roles = self.this.upgrade()?;
+                Some(async move { calls::serve(&roles, call).await }.boxed())
+            }
             Server::Log if call.kind == Kind::LogContact => self.running().serve_log(call),
             Server::Log => {
                 let running = self.running();
@@ -257,59 +261,7 @@ impl Roles {
         }
     }
 
-    fn serve_for_node(&self, call: Incoming) -> Option<Serving> {
-        Some(match call.kind {
-            Kind::NodeRevocations => {
-                let trust = self.trust.clone();
-                async move { trust.serve(call).await }.boxed()
-            }
-            Kind::NodeRenewals => {
-                let trust = self.trust.clone();
-                async move { trust.serve_renewals(call).await }.boxed()
-            }
-            Kind::NodeOwnRenewal => {
-                let trust = self.trust.clone();
-                async move { trust.serve_own_renewal(call).await }.boxed()
-            }
-            Kind::NodeConfig => self.running().config.clone()?.serve(call).boxed(),
-            Kind::NodeSuspects => {
-                let env = self.env.clone();
-                let quarantine = self.guard.quarantine.clone();
-                async move { quarantine.serve(&env, call).await }.boxed()
-            }
-            Kind::NodeRequest => {
-                let running = self.guard.running.clone();
-                Box::pin(async move {
-                    let mut call = call.open::<NodeRequest>()?;
-                    call.reply(&running.involvement(call.request.trace)).await
-                })
-            }
-            Kind::NodeKinds => async move { call.open::<NodeKinds>()?.reply(&NodeKindsReply::own()).await }.boxed(),
-            Kind::NodeSpace => {
-                let opened = call.open::<NodeSpace>().map(|call| (self.space(call.request.clone()), call));
-                Box::pin(async move {
-                    let (space, mut call) = opened?;
-                    call.reply(&space.await).await
-                })
-            }
-            Kind::NodeVitals => {
-                let vitals = self.vitals();
-                async move { call.open::<NodeVitals>()?.reply(&vitals).await }.boxed()
-            }
-            Kind::NodeTurn => {
-                let is_reliable = self.turn.read(|turn| turn.is_reliable());
-                let standing = if is_reliable { Standing::Stays(self.hello().serves) } else { Standing::Unreliable };
-                async move { call.open::<NodeTurn>()?.reply(&standing).await }.boxed()
-            }
-            Kind::NodeMetrics => {
-                let metrics = self.metrics();
-                async move { call.open::<NodeMetrics>()?.reply(&metrics.await?).await }.boxed()
-            }
-            _ => return None,
-        })
-    }
-
-    fn refusal(&self) -> CallError {
+    pub fn refusal(&self) -> CallError {
         if let Some(state) = self.restoring() {
             return state.refusal();
         }

@@ -4,7 +4,7 @@ use super::{SPREAD_TIMEOUT, Trust};
 use beam_certs::{CertError, CredentialFiles, RENEWALS_PER_CALL, Renewals};
 use beam_wire::env::Env;
 use beam_wire::message::node::{NodeOwnRenewal, NodeOwnRenewalReply, NodeRenewals, NodeRenewalsReply};
-use beam_wire::quic::{Incoming, Peer, Peers};
+use beam_wire::quic::{Handle, Peer, Peers};
 use beam_wire::{CallError, Code, Name};
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -41,8 +41,7 @@ impl Stored {
 
 impl Trust {
     /// Answers [`NodeRenewals`].
-    pub async fn serve_renewals(&self, call: Incoming) -> Result<(), CallError> {
-        let mut call = call.open::<NodeRenewals>()?;
+    pub async fn serve_renewals(&self, mut call: Handle<NodeRenewals>) -> Result<(), CallError> {
         let refused = self.store(std::mem::take(&mut call.request.certificates)).await.map_err(|error| {
             tracing::error!("renewed certificates cannot be stored: {error}");
             CallError::elsewhere(Code::Internal, error.to_string())
@@ -71,8 +70,7 @@ impl Trust {
     }
 
     /// Answers [`NodeOwnRenewal`].
-    pub async fn serve_own_renewal(&self, call: Incoming) -> Result<(), CallError> {
-        let mut call = call.open::<NodeOwnRenewal>()?;
+    pub async fn serve_own_renewal(&self, mut call: Handle<NodeOwnRenewal>) -> Result<(), CallError> {
         let stored = self.renewals.lock().await;
         let certificate = stored.renewals.find(&call.peer.identity, &call.request.public_key).map(|der| der.to_vec());
         drop(stored);
@@ -96,7 +94,7 @@ impl Trust {
         let certificates = stored.renewals.certificates();
         drop(stored);
 
-        let answers = join_all(lacking.iter().map(|peer| deliver(&self.env, peer, &certificates))).await;
+        let answers = join_all(lacking.iter().map(|peer| deliver_renewals(&self.env, peer, &certificates))).await;
         for (peer, answer) in lacking.iter().zip(answers) {
             let hello = &peer.info().hello;
             let again = match answer {
@@ -117,7 +115,7 @@ impl Trust {
 }
 
 /// Gives certificates to a node, and returns why it refuses some.
-pub async fn deliver(env: &Env, node: &Peer, certificates: &[Vec<u8>]) -> Result<Vec<String>, CallError> {
+pub async fn deliver_renewals(env: &Env, node: &Peer, certificates: &[Vec<u8>]) -> Result<Vec<String>, CallError> {
     let mut refused = Vec::new();
     for batch in certificates.chunks(RENEWALS_PER_CALL) {
         let request = NodeRenewals { certificates: batch.to_vec() };

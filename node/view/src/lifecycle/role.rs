@@ -15,14 +15,12 @@ use crate::vitals::ViewVitals;
 use beam_store::{OpenError, StorageError, Store};
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
-use beam_wire::message::Kind;
 use beam_wire::message::space::{Room, ViewSpace};
 use beam_wire::message::view::{
-    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblems, ViewProblemsReply,
-    ViewRules, ViewRulesReply, ViewSave, ViewState,
+    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblemsReply, ViewSave, ViewState,
 };
 use beam_wire::quic::{Handle, Incoming};
-use beam_wire::{CallError, Code, DatabaseId, LogIndex};
+use beam_wire::{CallError, Code, DatabaseId};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, select_all};
 use std::collections::BTreeMap;
@@ -209,7 +207,7 @@ impl ViewRole {
     }
 
     /// Reports the state of all views; with `watch`, again whenever it changes.
-    pub(crate) async fn report(self: Arc<Self>, mut call: Handle<ViewInstances>) -> Result<(), CallError> {
+    pub(crate) async fn report(self: &Arc<Self>, mut call: Handle<ViewInstances>) -> Result<(), CallError> {
         let watch = call.request.watch;
         loop {
             let version = self.instances.version();

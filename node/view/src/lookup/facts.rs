@@ -1,5 +1,6 @@
 //! Looking up facts by a batch of patterns.
 
+use beam_wire::internal::PatternInternals;
 use super::plan::Plan;
 use super::row_cache::{CachedFacts, RowCache};
 use super::shared::SharedState;

@@ -3,6 +3,7 @@
 //! Each view judges only itself. If most replicas agree and it differs, it stops answering and is rebuilt, as if it were damaged. Without
 //! a majority it goes on, and reports the difference. The checksums are kept up to date by every write, so a comparison reads no facts.
 
+use beam_wire::internal::LiveTopologyInternals;
 use crate::error::ViewError;
 use crate::lifecycle::options::ClusterContext;
 use crate::status::SharedStatus;

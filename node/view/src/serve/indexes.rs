@@ -5,8 +5,7 @@ use crate::refusal::Refusal;
 use beam_store::IndexKind;
 use beam_wire::message::indexes::{BuildProgress, ViewAllIndexes};
 use beam_wire::quic::Handle;
-use beam_wire::settings::IndexDefinition;
-use beam_wire::{CallError, DatabaseId, Version};
+use beam_wire::{CallError, DatabaseId};
 
 /// Gives the definitions to all views of a node, and replies with the sums of their progress.
 pub(super) async fn define(

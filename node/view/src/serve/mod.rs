@@ -22,6 +22,7 @@ mod traversals;
 mod verdicts;
 mod windows;
 
+use beam_wire::internal::IncomingInternals;
 use crate::lifecycle::role::ViewRole;
 use crate::maintenance::erase::erase_all;
 use crate::refusal::Refusal;
@@ -90,7 +91,7 @@ pub fn serve(role: &Arc<ViewRole>, call: Incoming) -> Answer<'_> {
         ViewImage => replicates(ViewService::image),
         ViewBlock => replicates(ViewService::block),
         ViewVerify => replicates(ViewService::verify),
-        else => Box::pin(std::future::ready(Err(Refusal::UnknownKind(call.kind).into()))),
+        _ => Box::pin(std::future::ready(Err(Refusal::UnknownKind(call.kind).into()))),
     })
 }
 

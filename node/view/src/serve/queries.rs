@@ -3,6 +3,8 @@
 //! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no thread, no call, and no room in the
 //! connection that all calls of its api node share.
 
+use beam_wire::internal::HandleInternals;
+use beam_wire::internal::IncomingInternals;
 use super::service::ViewService;
 use super::{crowding, inline};
 use crate::query::ViewData;

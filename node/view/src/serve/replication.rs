@@ -5,13 +5,12 @@ use crate::bootstrap::slice::Wanted;
 use crate::refusal::Refusal;
 use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
-use beam_store::{CheckpointPieces, StorageError};
+use beam_store::CheckpointPieces;
 use beam_wire::database::DATABASES_FORMAT;
 use beam_wire::message::request::CheckpointRequest;
 use beam_wire::message::view::{CheckpointChunk, INTERVALS_MAX, ViewCopy};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Epoch, Version};
-use bytes::Bytes;
+use beam_wire::{CallError, Version};
 
 /// The size of a chunk of a checkpoint without its last piece.
 const CHUNK_BYTES: usize = 200 << 10;

@@ -1,5 +1,6 @@
 //! The service that answers the calls of a view, from when the view has data until that is closed.
 
+use beam_wire::internal::EnvInternals;
 use super::crowding::Crowding;
 use super::databases::{Memo, Memos};
 use super::image::Leases;

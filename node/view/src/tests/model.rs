@@ -1,6 +1,7 @@
 //! A simple model of a view, for comparison: each version is a set of facts, and a verdict is found by searching the
 //! whole log.
 
+use beam_wire::internal::AccessPathInternals;
 use super::bulk::Staged;
 use beam_wire::command::{
     AccessPath, Builder, Command, FORMAT, GRAPH_READS_FORMAT, Genesis, NewEpoch, Rejection, Release, Verdict,

@@ -8,6 +8,8 @@
 //! keep counting, and a transaction of the new epoch may have read, or got its id, before the epoch began. Only a recovery
 //! from views begins with a [blank state](super::checkpoint::write_blank).
 
+use beam_wire::internal::ReceiptInternals;
+use beam_wire::internal::AccessPathInternals;
 use super::databases::{Databases, Record};
 use super::judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
 use super::parts::{Completeness, Owner, StagedPart, StagedParts, StoredParts};

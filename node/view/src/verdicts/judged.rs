@@ -1,5 +1,6 @@
 //! What judging an entry results in.
 
+use beam_wire::internal::AccessPathInternals;
 use super::parts::Owner;
 use super::write_history::Hashes;
 use beam_store::{ClearedGraphs, StorageError};

@@ -1,5 +1,6 @@
 //! What a continuous backup promises.
 
+use beam_client_core::internal::BackupCalls;
 use super::{run_drill, standby, take_over};
 use crate::check::Checker;
 use crate::check::log::{Logs, Step};

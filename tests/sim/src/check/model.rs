@@ -1,6 +1,7 @@
 //! Each database as a set of facts, and the rules of docs/applications/transactions.md in the simplest way. It shares only the encoding of
 //! commands and the hashes of access paths with the views.
 
+use beam_wire::internal::AccessPathInternals;
 use super::log::Step;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::Fence;

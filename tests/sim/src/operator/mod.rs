@@ -10,6 +10,8 @@ pub mod operations;
 pub mod repair;
 pub mod topology;
 
+use beam_client_core::internal::StatusCalls;
+use beam_client_core::internal::BackupCalls;
 use crate::site::Site;
 use anyhow::{Result, bail};
 use beam_client::Client;

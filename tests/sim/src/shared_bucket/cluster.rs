@@ -1,5 +1,6 @@
 //! One of the clusters around the bucket: its disks and the processes of its nodes.
 
+use beam_wire::internal::DirectoryInternals;
 use super::client::{self, RunningClient};
 use super::snapshot::Snapshot;
 use super::standing::Standing;

@@ -17,6 +17,7 @@ mod snapshot;
 mod standing;
 mod writers;
 
+use beam_wire::internal::DirectoryInternals;
 use crate::chance::Chance;
 use crate::check::Checker;
 use crate::recorder::Recorder;

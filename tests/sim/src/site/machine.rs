@@ -1,5 +1,6 @@
 //! A machine: its disks, and a supervisor that restarts its node as systemd does.
 
+use beam_wire::internal::LiveTopologyInternals;
 use super::Site;
 use crate::check::{Checker, Seen};
 use crate::scenario::Settings;

@@ -10,6 +10,7 @@ mod restore;
 mod standby;
 mod writer;
 
+use beam_client_core::internal::BackupCalls;
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Catalog;

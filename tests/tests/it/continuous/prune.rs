@@ -1,5 +1,6 @@
 //! Pruning keeps every kept time restorable.
 
+use beam_client_core::internal::CatalogCalls;
 use super::{Site, single, story};
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;

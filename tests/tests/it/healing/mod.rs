@@ -7,6 +7,7 @@ mod spares;
 mod voters;
 mod witnesses;
 
+use beam_client_core::internal::StatusCalls;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
 use beam_control::health::{Health, Reports, diagnose};

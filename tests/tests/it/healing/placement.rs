@@ -1,5 +1,6 @@
 //! Without a preferred datacenter, the leader goes where it serves best.
 
+use beam_client_core::internal::StatusCalls;
 use super::{PATIENCE, Site};
 use anyhow::Result;
 use beam_server::local::checks::leader_datacenter;

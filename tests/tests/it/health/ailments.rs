@@ -1,5 +1,6 @@
 //! Stories of nodes that respond while their disks, links or processes are sick, and the cures of those.
 
+use beam_client_core::internal::StatusCalls;
 use super::site::{PATIENCE, Setup, Site, smallest, text};
 use super::stories::LOG;
 use crate::verify::forge;

@@ -1,5 +1,6 @@
 //! The log role alone on simulated hosts, for tests that set its options and look into it. Disks survive restarts.
 
+use beam_wire::internal::IncomingInternals;
 use beam_certs::{Authority, Credentials, days};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_log::storage::rejoin_marker;

@@ -1,5 +1,6 @@
 //! Inserts are refused before a disk or a quota is full, and all that makes room goes on.
 
+use beam_client_core::internal::StatusCalls;
 use super::{Site, TEXT_BYTES, fact, graph, insert, refusal, run};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, Position, Term};

@@ -15,6 +15,9 @@ mod release;
 mod size;
 mod stamp;
 
+pub use builder::BuilderInternals;
+pub use body::BulkInternals;
+pub use access::AccessPathInternals;
 pub use access::{AccessPath, GRAPH_READS_FORMAT};
 pub use body::CommandError;
 pub use builder::Builder;

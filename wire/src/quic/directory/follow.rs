@@ -1,5 +1,6 @@
 //! Keeps a directory in step with a topology that changes.
 
+use crate::internal::PeersInternals;
 use super::{Background, Directory, Known, NodeAddress, Service, resolve};
 use crate::env::{Env, Task};
 use crate::identity::Role;

@@ -29,7 +29,7 @@ pub(super) fn nodes(
         if nodes.iter().any(|other| other.name == node.name) {
             faults.add(&span, format!("duplicate node {}", node.name));
         } else if let Some(other) = taken.insert(node.address, node.name.clone()) {
-            let address = Address::from(node.address);
+            let address = node.address();
             faults.add(&span, format!("nodes {other} and {} have the same address {address}", node.name));
         } else {
             nodes.push(node);

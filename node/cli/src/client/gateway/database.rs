@@ -1,5 +1,6 @@
 //! What each method of [`Database`] sends to a gateway.
 
+use crate::client::request::OnCommit;
 use super::patches::Patches;
 use super::{Gateway, changes, json, load, plan, results, statements};
 use crate::client::{At, Database, Feed, Results, Sparql, Updated};
@@ -101,7 +102,7 @@ impl Database for Gateway {
         plan::plan(self, self.query_request(url, query.written.complete())).await
     }
 
-    async fn update(&self, update: &Sparql<'_>, archived: bool, report: &dyn Fn(&Updated)) -> Result<Updated> {
+    async fn update(&self, update: &Sparql<'_>, archived: bool, report: OnCommit<'_>) -> Result<Updated> {
         statements::update(self, update, archived).await.inspect(|updated| report(updated))
     }
 

@@ -2,6 +2,7 @@
 
 mod changes;
 
+use crate::client::request::OnCommit;
 use super::{At, Database, Feed, Notice, Results, Sparql, Updated};
 use crate::options::database::DatabaseConnection;
 use crate::options::sparql::{explain, known_prefixes, prefixes_of};
@@ -97,7 +98,7 @@ impl Database for Nodes<'_> {
         plan.map_err(|error| explain(error, query.written))
     }
 
-    async fn update(&self, update: &Sparql<'_>, archived: bool, report: &dyn Fn(&Updated)) -> Result<Updated> {
+    async fn update(&self, update: &Sparql<'_>, archived: bool, report: OnCommit<'_>) -> Result<Updated> {
         ensure!(
             !archived || !self.client.backups().await?.is_empty(),
             "--archived needs a continuous backup, and the cluster has none. Nothing was changed: start one with \

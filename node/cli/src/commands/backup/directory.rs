@@ -27,7 +27,7 @@ use std::time::Duration;
 /// Creates a backup, or brings it up to date.
 pub fn backup(args: BackupArgs) -> Result<()> {
     runtime()?.block_on(async {
-        let (env, source) = continuous::connect(&args.connection).await?;
+        let (env, source) = super::connect(&args.connection).await?;
         let progress = spinner();
         let report = |taken: &Taken| progress.set_message(so_far(taken));
         let began = env.now();
@@ -117,7 +117,7 @@ pub struct VerifyArgs {
 /// Checks all files of a backup.
 pub fn verify_backup(args: VerifyArgs) -> Result<()> {
     if is_continuous(&args.directory) {
-        return runtime()?.block_on(continuous::verify(&args.directory, &args.bucket, args.report));
+        return runtime()?.block_on(super::inspect::verify(&args.directory, &args.bucket, args.report));
     }
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     runtime()?.block_on(async {

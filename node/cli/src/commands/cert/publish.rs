@@ -1,9 +1,10 @@
 //! Gives renewed certificates to the nodes of a running cluster.
 
+use beam_wire::internal::DirectoryInternals;
 use crate::client::connection::{open_endpoint, resolver, topology_at};
 use anyhow::{Context, Result, bail, ensure};
 use beam_certs::{Authority, Credentials, Revocations};
-use beam_server::trust::deliver;
+use beam_server::deliver_renewals;
 use beam_wire::env::Env;
 use beam_wire::message::node::NodeRevocations;
 use beam_wire::quic::{Directory, DirectoryOptions, Lane, Peer, Peers};
@@ -99,7 +100,7 @@ impl Cluster {
     pub async fn publish(&self, certificates: &[Vec<u8>]) -> Publication {
         let delivering = self.nodes.iter().map(async |(name, node)| {
             let answer = match node {
-                Ok(node) => deliver(&self.env, node, certificates).await,
+                Ok(node) => deliver_renewals(&self.env, node, certificates).await,
                 Err(error) => Err(error.clone()),
             };
             (name.clone(), Receipt::of(answer))

@@ -1,9 +1,9 @@
 //! `beam database`: creates, lists, drops and copies the databases of a cluster.
 
+use beam_client_core::internal::CatalogCalls;
 mod backup;
 mod copy;
 
-use crate::options::database::DatabaseArg;
 
 use crate::client::connection::Connection;
 use crate::options::consent::{Consent, print_plan};

@@ -4,6 +4,7 @@
 //! list is the patch that would make the database equal to the files. Facts with blank nodes wait until both sides are read, because
 //! their counterparts may have other labels.
 
+use beam_client_core::internal::ContextCalls;
 use crate::exit::ExitCode;
 use crate::options::report::Report;
 use anyhow::{Result, bail};

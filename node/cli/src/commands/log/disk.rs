@@ -58,13 +58,10 @@ pub fn verify(args: Verify) -> Result<()> {
     }));
     match found.damages.len() {
         0 => Ok(()),
-        n => bail!(Exit {
-            code: UNHEALTHY,
-            why: format!(
-                "{}: fetch this log from the other log nodes again with beam log rebuild",
-                count(n as u64, "damaged place")
-            )
-        }),
+        n => Err(ExitCode::Unhealthy.because(format!(
+            "{}: fetch this log from the other log nodes again with beam log rebuild",
+            count(n as u64, "damaged place")
+        ))),
     }
 }
 

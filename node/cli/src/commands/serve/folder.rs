@@ -81,7 +81,7 @@ impl Folder {
         // Only now is it certain that the port was not in use by `beam node` with this very data.
         if let Some(text) = moved {
             template::write(&self.file, &text)?;
-            note(format_args!("UDP port {} is in use, so {name} has another one now.", self.node.address.port()));
+            note(format_args!("UDP port {} is in use, so {name} has another one now.", self.node.address().port()));
         }
         Ok(cluster)
     }

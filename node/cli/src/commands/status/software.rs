@@ -1,5 +1,6 @@
 //! Which version of Beam each node runs, for `beam status`.
 
+use beam_wire::internal::DirectoryInternals;
 use beam_control::expiry::CONNECT_TIMEOUT;
 use beam_wire::Name;
 use beam_wire::env::Env;

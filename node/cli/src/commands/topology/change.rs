@@ -9,9 +9,8 @@ use beam_server::local::edit;
 use beam_server::local::template::{self, Kind, Machine};
 use beam_wire::Name;
 use beam_wire::topology::Additions;
-use beam_wire::topology::{Address, read_text};
+use beam_wire::topology::read_text;
 use std::fs;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
@@ -53,9 +52,8 @@ pub struct Remove {
 
 pub fn add(args: &Add) -> Result<()> {
     let before = topology_at(&args.topology)?;
-    let is_loopback = |address: SocketAddr| Address::from(address).is_loopback();
     ensure!(
-        before.single_node().is_none_or(|node| !is_loopback(node.address) || is_loopback(args.machine.address)),
+        before.single_node().is_none_or(|node| !node.address().is_loopback() || args.machine.address.is_loopback()),
         "{} has a single node that other machines cannot reach: name all machines with `beam topology init` (docs/deploy/growing.md)",
         args.topology.display()
     );
@@ -94,6 +92,6 @@ fn rewrite(file: &Path, report: Report, change: impl FnOnce(&str) -> Result<Stri
 }
 
 fn named_machine(text: &str) -> Result<Machine> {
-    let (name, address): (Option<Name>, SocketAddr) = machine(text)?;
+    let (name, address) = machine(text)?;
     Ok(Machine { datacenter: name.context("name the datacenter, as in fr=192.0.2.4")?, address })
 }

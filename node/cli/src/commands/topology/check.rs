@@ -4,7 +4,7 @@ use super::summary;
 use crate::client::connection::topology_at;
 use crate::options::report::Output;
 use anyhow::Result;
-use beam_wire::topology::{Additions, Address, Fault, Node, Topology, TopologyError};
+use beam_wire::topology::{Additions, Fault, Node, Topology, TopologyError};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -57,7 +57,7 @@ fn node(node: &Node) -> Value {
         "name": node.name,
         "datacenter": node.datacenter,
         "roles": Vec::from_iter(node.roles.iter().map(|role| role.as_str())),
-        "address": Address::from(node.address).to_string(),
+        "address": node.address().to_string(),
         "bind": node.bind().to_string(),
     })
 }

@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 pub struct Args {
     /// The machines, each as [DATACENTER=]HOST[:PORT], with a host name or an IP address. Three survive the loss of one
     #[arg(value_name = "MACHINE", value_parser = machine)]
-    machines: Vec<(Option<Name>, SocketAddr)>,
+    machines: Vec<(Option<Name>, Address)>,
     /// The topology file
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
     topology: PathBuf,
@@ -87,7 +87,7 @@ impl Args {
                 Some(name) => name.clone(),
                 None => format!("dc{number}").parse()?,
             };
-            let machine = Machine { datacenter, address: *address };
+            let machine = Machine { datacenter, address: address.clone() };
             machines.iter().try_for_each(|other| check_pair(other, &machine))?;
             machines.push(machine);
         }
@@ -97,21 +97,20 @@ impl Args {
 
 fn check_pair(one: &Machine, other: &Machine) -> Result<()> {
     ensure!(one.datacenter != other.datacenter, "two machines are named `{}`: name each once", one.datacenter);
-    let (a, b) = (Address::from(one.address), Address::from(other.address));
-    let with_port = |port| Address::from(SocketAddr::new(one.address.ip(), port));
+    let (a, b) = (&one.address, &other.address);
     ensure!(
-        one.address.ip() != other.address.ip() || one.address.port().abs_diff(other.address.port()) >= 3,
+        !a.is_on_host_of(b) || a.port().abs_diff(b.port()) >= 3,
         "{a} and {b} would share ports: each machine takes three, so write for example {} and {}",
-        with_port(FIRST_PORT),
-        with_port(FIRST_PORT + 100)
+        a.with_port(FIRST_PORT),
+        a.with_port(FIRST_PORT + 100)
     );
-    let mixes_ip_versions = matches!((&a, &b), (Address::Ip(a), Address::Ip(b)) if a.is_ipv4() != b.is_ipv4());
+    let mixes_ip_versions = matches!((a, b), (Address::Ip(a), Address::Ip(b)) if a.is_ipv4() != b.is_ipv4());
     let are_alike = a.is_loopback() == b.is_loopback() && !mixes_ip_versions;
     ensure!(are_alike, "{a} and {b} cannot reach one another: name addresses of one network");
     Ok(())
 }
 
-pub(super) fn machine(text: &str) -> Result<(Option<Name>, SocketAddr)> {
+pub(super) fn machine(text: &str) -> Result<(Option<Name>, Address)> {
     let (name, address) = match text.split_once('=') {
         Some((name, address)) => (Some(name.parse()?), address),
         None => (None, text),
@@ -123,7 +122,7 @@ pub(super) fn machine(text: &str) -> Result<(Option<Name>, SocketAddr)> {
     };
     let is_unspecified = with_port.parse().is_ok_and(|address: SocketAddr| address.ip().is_unspecified());
     ensure!(!is_unspecified, "write the address at which the other machines reach this one");
-    let address = SocketAddr::from(&with_port.parse::<Address>()?);
+    let address: Address = with_port.parse()?;
     ensure!((1..=u16::MAX - 2).contains(&address.port()), "write a port from 1 to 65533: the next two are used, too");
     Ok((name, address))
 }

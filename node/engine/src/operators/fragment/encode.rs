@@ -1,5 +1,6 @@
 //! Rows between nodes. Ids mean nothing to another node, so each cell is a position in a list of term ids.
 
+use beam_wire::internal::SizesInternals;
 use crate::Result;
 use crate::context::Cx;
 use crate::rows::batch::{Batch, KEY, Var, WEIGHT};

@@ -3,6 +3,7 @@
 //! The keys of the batch go with it, as in a bind join. The api node holds the batch as a hash table, and the rows of one
 //! [id range](super::ranges). A range that OFFSET skips as a whole is only counted.
 
+use beam_wire::internal::SizesInternals;
 use super::encode::decode;
 use super::ranges::{ALL_ID_PREFIXES, REPLIES_MAX, Ranges, Spread};
 use super::star::{SUBJECT, SemiJoin, Star, mentioned_by, pays_scan_by_object};

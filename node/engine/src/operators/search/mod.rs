@@ -13,6 +13,7 @@ mod highlight;
 mod limit;
 mod scan;
 
+use beam_wire::internal::IsolationInternals;
 use crate::context::Cx;
 use crate::context::slices::terms_of;
 use crate::context::table::Table;

@@ -4,6 +4,7 @@
 //! only lets a gateway tell the creator of an ended transaction from others: Java's client fails unless its rollback succeeds
 //! after an error has ended the transaction.
 
+use beam_client_core::internal::OpenTransactionInternals;
 use super::facts::{self, Labels};
 use super::operation;
 use super::path::repository_url;

@@ -3,6 +3,7 @@
 //! A part that declares nothing leaves the context as it is, so the next one need not wait for it. Results count only up to the first
 //! part that fails. That one is parsed again in the usual way, so errors do not depend on threads.
 
+use beam_wire::internal::EnvInternals;
 use super::{Aside, Part, Surroundings, Turtle};
 use crate::read::budget::{Budget, Facts};
 use crate::read::statements::{Graph, Statements};

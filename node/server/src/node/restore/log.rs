@@ -1,5 +1,6 @@
 //! The part of the first log node in a restore.
 
+use beam_wire::internal::LiveTopologyInternals;
 use super::{RestoreKind, RestoreRequest, Step, patiently};
 use crate::node::start::Start;
 use crate::node::{begin_body, log_options};

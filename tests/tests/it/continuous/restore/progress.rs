@@ -1,5 +1,6 @@
 //! The status and the metrics show a restore that is under way.
 
+use beam_client_core::internal::BackupCalls;
 use crate::continuous::{Site, single, small, story};
 use anyhow::{Result, bail, ensure};
 use beam_backup::bucket::memory::Memory;
