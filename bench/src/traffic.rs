@@ -68,7 +68,7 @@ enum Outcome {
 
 /// The results of one writer.
 #[derive(Default)]
-struct Written {
+struct WriterResults {
     /// The subjects of acknowledged facts, and when each was acknowledged.
     acknowledged: Vec<(String, Instant)>,
     failed: usize,
@@ -143,8 +143,8 @@ impl Traffic {
         }
     }
 
-    async fn write(&self, writer: u64) -> Result<Written> {
-        let mut written = Written::default();
+    async fn write(&self, writer: u64) -> Result<WriterResults> {
+        let mut written = WriterResults::default();
         for number in 0.. {
             if self.over.get() {
                 break;
@@ -162,7 +162,7 @@ impl Traffic {
     }
 
     /// The number of acknowledged writes that are missing.
-    async fn lost(&self, written: &[Written]) -> Result<usize> {
+    async fn lost(&self, written: &[WriterResults]) -> Result<usize> {
         let found = self.client.query_all("SELECT ?s { ?s <urn:by> ?writer }", Position::Latest).await?;
         let found: BTreeSet<_> = found.rows.into_iter().flatten().flatten().collect();
         let acknowledged = written.iter().flat_map(|written| &written.acknowledged);
@@ -189,7 +189,7 @@ struct Seen {
     pause_ms: f64,
 }
 
-fn report(phases: &[Phase], asked: &[Asked], written: &[Written], figures: &mut Figures) -> Result<()> {
+fn report(phases: &[Phase], asked: &[Asked], written: &[WriterResults], figures: &mut Figures) -> Result<()> {
     let acknowledged = written.iter().flat_map(|written| &written.acknowledged);
     let mut acknowledged: Vec<Instant> = acknowledged.map(|(_, at)| *at).collect();
     acknowledged.sort_unstable();

@@ -74,7 +74,7 @@ pub use segment::Segment;
 pub use table::{Block, Table};
 pub use texts::{Terms, Text, TextReader};
 pub use threads::Threads;
-pub use tombstones::{Target, Tombstone, TombstoneGroup, Tombstones};
+pub use tombstones::{LiveTable, Tombstone, TombstoneGroup, Tombstones};
 
 /// The highest number in a column.
 const VALUE_MAX: u64 = (1 << column::BITS_MAX) - 1;

@@ -19,13 +19,13 @@ use std::sync::Arc;
 const MAGIC: &[u8; 8] = b"BEAMDEL1";
 
 /// A live table: the number that its owner has given the segment, and the order.
-pub type Target = (u64, Order);
+pub type LiveTable = (u64, Order);
 
 /// The deletion of one row. They sort as they are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tombstone {
     /// The table of the row.
-    pub target: Target,
+    pub target: LiveTable,
     /// Its position there.
     pub position: u64,
     /// The index of its deletion.
@@ -36,7 +36,7 @@ pub struct Tombstone {
 #[derive(Serialize, Deserialize)]
 pub struct TombstoneGroup {
     /// The table.
-    pub target: Target,
+    pub target: LiveTable,
     /// How many they are.
     pub count: u64,
     /// The first and the last index of deletion.
@@ -104,13 +104,13 @@ impl Tombstones {
     }
 
     /// What it has for one table.
-    pub fn group(&self, target: Target) -> Option<&TombstoneGroup> {
+    pub fn group(&self, target: LiveTable) -> Option<&TombstoneGroup> {
         let position = self.index.groups.binary_search_by_key(&target, |group| group.target).ok()?;
         Some(&self.index.groups[position])
     }
 
     /// The tombstones of a table from a position on, ascending.
-    pub fn read_from(&self, target: Target, position: u64) -> impl Iterator<Item = Result<Tombstone>> {
+    pub fn read_from(&self, target: LiveTable, position: u64) -> impl Iterator<Item = Result<Tombstone>> {
         let group = self.group(target);
         let mut pages =
             group.map_or(0..0, |group| group.last.partition_point(|last| *last < position)..group.last.len());
@@ -144,7 +144,7 @@ impl Tombstones {
 }
 
 impl Index {
-    fn write_page(&mut self, pages: &mut PageWriter<'_>, target: Target, page: Page) -> Result<()> {
+    fn write_page(&mut self, pages: &mut PageWriter<'_>, target: LiveTable, page: Page) -> Result<()> {
         let deleted = span(&page[1]).expect("a page has a tombstone");
         if self.groups.last().is_none_or(|group| group.target != target) {
             let first_page = self.section.pages();

@@ -33,7 +33,7 @@ pub struct Checked {
 #[derive(Default)]
 struct Record {
     stop: AtomicBool,
-    written: Mutex<Written>,
+    written: Mutex<AcknowledgedWrites>,
     answers: Mutex<Vec<Answer>>,
     /// Completed calls by reader.
     read: Mutex<BTreeMap<usize, u64>>,
@@ -41,7 +41,7 @@ struct Record {
 }
 
 #[derive(Default)]
-struct Written {
+struct AcknowledgedWrites {
     changes: BTreeMap<LogIndex, Change>,
     newest: Option<Version>,
     last_at: Option<Instant>,
@@ -159,7 +159,7 @@ impl Checked {
 }
 
 impl Record {
-    fn written(&self) -> MutexGuard<'_, Written> {
+    fn written(&self) -> MutexGuard<'_, AcknowledgedWrites> {
         self.written.lock().expect("not poisoned")
     }
 

@@ -282,7 +282,7 @@ impl OpenTransaction {
         outcome
     }
 
-    async fn begin_step(&self, sparql: Option<String>, mut options: UpdateOptions) -> Result<Step, ClientError> {
+    async fn begin_step(&self, sparql: Option<String>, mut options: UpdateOptions) -> Result<StepCall, ClientError> {
         options.tenant = self.opened.user.clone().or(options.tenant);
         let request = self.client.in_database(ApiStep { transaction: self.opened.clone(), sparql, options })?;
         let deadline = Some(self.client.deadline());
@@ -291,7 +291,7 @@ impl OpenTransaction {
     }
 
     /// Sends the encoded edits, if there are any.
-    async fn send_list(&self, call: &mut Step, encoded: &mut BytesMut) -> Result<(), ClientError> {
+    async fn send_list(&self, call: &mut StepCall, encoded: &mut BytesMut) -> Result<(), ClientError> {
         while !encoded.is_empty() {
             let bytes = encoded.split_to(encoded.len().min(2 * PIECE_BYTES)).freeze();
             if let Err(error) = call.send(&EditsPiece { bytes, is_last: encoded.is_empty() }).await {
@@ -302,7 +302,7 @@ impl OpenTransaction {
         Ok(())
     }
 
-    async fn finish_step(&self, mut call: Step) -> Result<Noticed<StepReply>, ClientError> {
+    async fn finish_step(&self, mut call: StepCall) -> Result<Noticed<StepReply>, ClientError> {
         let finished = call.finish().await;
         let no_reply = || finished.err().unwrap_or(CallError::elsewhere(Code::Internal, "the step has no reply"));
         let reply = call.next_encoded().await.and_then(|reply| reply.ok_or_else(no_reply));
@@ -393,7 +393,7 @@ pub impl OpenTransaction {
     }
 }
 
-type Step = Caller<InDatabase<ApiStep>>;
+type StepCall = Caller<InDatabase<ApiStep>>;
 
 /// Makes the calls of a future those of the client's request, by which nodes tell its text from others.
 async fn traced<T>(client: &Client, calling: impl Future<Output = T>) -> T {

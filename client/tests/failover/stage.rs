@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// The behaviour of an api node for one call.
 #[derive(Clone, Copy, Debug)]
-pub enum Step {
+pub enum Behaviour {
     /// Answers with this number of rows, or of attempts for an update: 0 means that it had no effect.
     Answers(usize),
     /// Answers after this many milliseconds.
@@ -34,7 +34,7 @@ pub enum Step {
     /// Never answers.
     Hangs,
 }
-pub use Step::*;
+pub use Behaviour::*;
 
 /// The version of the log, unless a test sets another one.
 pub const AT: Version = Version { epoch: Epoch(1), index: LogIndex(700) };
@@ -48,7 +48,7 @@ struct Script {
 
 #[derive(Default)]
 pub struct Shared {
-    pub steps: BTreeMap<Name, VecDeque<Step>>,
+    pub steps: BTreeMap<Name, VecDeque<Behaviour>>,
     /// The nodes that received a call, in order.
     pub asked: Vec<String>,
     pub ids: Vec<TransactionId>,
@@ -66,7 +66,7 @@ impl Script {
         self.shared.lock().unwrap().now.unwrap_or(AT)
     }
 
-    fn step(&self) -> Step {
+    fn step(&self) -> Behaviour {
         let mut shared = self.shared.lock().unwrap();
         shared.asked.push(self.node.to_string());
         let step = shared.steps.get_mut(&self.node).and_then(VecDeque::pop_front).unwrap_or(Answers(1));
@@ -148,7 +148,7 @@ impl Script {
     }
 
     /// Waits for the delay of a step, and returns the remaining one.
-    async fn late(&self, step: Step) -> Step {
+    async fn late(&self, step: Behaviour) -> Behaviour {
         let Late(ms) = step else { return step };
         self.env.sleep(Duration::from_millis(ms)).await;
         Answers(1)
@@ -276,7 +276,7 @@ impl Stage {
         client
     }
 
-    pub fn will(&self, node: &str, steps: &[Step]) {
+    pub fn will(&self, node: &str, steps: &[Behaviour]) {
         self.shared.lock().unwrap().steps.insert(name(node), steps.iter().copied().collect());
     }
 

@@ -3,7 +3,7 @@
 use beam_wire::internal::BulkInternals;
 use crate::write::verdict::{check_triple_terms, still_known, too_large, wrong_epoch};
 use crate::write::{
-    AwaitVerdict, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, Written,
+    AwaitVerdict, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, CommittedWrite,
     own_envelope,
 };
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp, Transact};
@@ -50,7 +50,7 @@ pub(crate) async fn transact(
     match checked? {
         Checked::Commit(write) => {
             let order = Order { sender, wait, replan: Replan::Never, deadline };
-            let Written { version, verdict, .. } =
+            let CommittedWrite { version, verdict, .. } =
                 writes.commit(&mut AsEncoded { writes, write, deadline }, order).await?;
             Ok(TransactReply { version, verdict })
         }

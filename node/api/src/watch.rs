@@ -152,7 +152,7 @@ impl Watches {
             let message = format!("entry {index} has a format that this node cannot read: upgrade beam on this node");
             return Err(CallError::elsewhere(Code::Unsupported, message));
         }
-        let written: Vec<Written> = run.written.into_iter().filter(|w| committed.contains(&w.index)).collect();
+        let written: Vec<WatchedTransaction> = run.written.into_iter().filter(|w| committed.contains(&w.index)).collect();
         let Some(first) = written.first() else { return Ok(Vec::new()) };
         let before = Version { epoch, index: LogIndex(first.index.0 - 1) };
         let mut live = self.live(&written, before, deadline).await?;
@@ -161,7 +161,7 @@ impl Watches {
     }
 
     /// Those of the touched facts that existed at a version.
-    async fn live(&self, written: &[Written], at: Version, deadline: Instant) -> Result<HashSet<Fact>, CallError> {
+    async fn live(&self, written: &[WatchedTransaction], at: Version, deadline: Instant) -> Result<HashSet<Fact>, CallError> {
         let mut touched: Vec<Fact> = written.iter().flat_map(|w| w.facts().map(|(fact, _)| fact)).collect();
         touched.sort_unstable();
         touched.dedup();
@@ -212,7 +212,7 @@ struct Run {
     /// The indexes of the first and last entry, of any kind.
     first: LogIndex,
     end: LogIndex,
-    written: Vec<Written>,
+    written: Vec<WatchedTransaction>,
     /// Entries that this node cannot decode. Views reject them too, unless this node is too old: then their verdicts show that they are
     /// committed.
     unread: Vec<LogIndex>,
@@ -231,7 +231,7 @@ enum Alone {
 
 /// A transaction in the log, without the facts that the watcher does not want.
 #[derive(Debug)]
-struct Written {
+struct WatchedTransaction {
     index: LogIndex,
     transact: Transact,
     ids: Vec<TermId>,
@@ -278,7 +278,7 @@ fn runs(frame: Entries, database: DatabaseId, filter: &Filter) -> Vec<Run> {
                 transact.inserts.retain(is_wanted);
                 if let facts @ 1.. = transact.deletes.len() + transact.inserts.len() {
                     run.facts += facts;
-                    run.written.push(Written { index, transact, ids });
+                    run.written.push(WatchedTransaction { index, transact, ids });
                 }
             }
             Ok(_) => {}
@@ -293,7 +293,7 @@ fn is_of_another(body: &[u8], database: DatabaseId) -> bool {
     Envelope::of(body).database() != database && Command::format_of(bare(body)).is_ok_and(|format| format <= FORMAT)
 }
 
-impl Written {
+impl WatchedTransaction {
     /// Every fact that it deletes or inserts, and how it is written.
     fn facts(&self) -> impl Iterator<Item = (Fact, FactRef)> {
         let Transact { deletes, inserts, .. } = &self.transact;

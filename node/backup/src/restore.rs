@@ -18,7 +18,7 @@ use beam_wire::{Epoch, LogIndex};
 use std::sync::Arc;
 
 /// The log to create.
-pub struct Target {
+pub struct NewLog {
     /// Its directory.
     pub disk: Arc<dyn Disk>,
     /// Storage options.

@@ -10,14 +10,14 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// What a helper repeats. It returns false if there was nothing to do, and the helper then leaves.
-type Step<'a> = &'a (dyn Fn() -> bool + Sync);
+type HelperJob<'a> = &'a (dyn Fn() -> bool + Sync);
 
 impl Cores {
     /// Runs `leader` on this thread, and returns once all its helpers have left, too.
     ///
     /// The leader gets a function with which it asks for so many further helpers. It must not depend on any of them. A panic
     /// propagates to the caller.
-    pub fn lead<T>(&self, step: Step<'_>, leader: impl FnOnce(&dyn Fn(usize)) -> T) -> T {
+    pub fn lead<T>(&self, step: HelperJob<'_>, leader: impl FnOnce(&dyn Fn(usize)) -> T) -> T {
         let with_pool = self.0.as_deref().filter(|cores| cores.count > 1 && !cores.is_helper());
         let Some((cores, pool)) = with_pool.and_then(|cores| Some((cores, cores.pool()?))) else {
             return leader(&|_| {});
@@ -30,7 +30,7 @@ impl Cores {
 
 struct Team<'a> {
     cores: &'a Shared,
-    step: Step<'a>,
+    step: HelperJob<'a>,
     helpers: AtomicUsize,
     /// Counts the team among those that are short of helpers.
     shortage: Mutex<Option<Counted<'a>>>,

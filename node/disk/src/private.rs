@@ -3,7 +3,7 @@
 use beam_wire::env::files::{self, Writers};
 use std::fs::{self, DirBuilder, Permissions};
 use std::io::{self};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::Path;
 
 /// Creates a directory, with its parents, for its owner only. An existing one keeps its permissions.

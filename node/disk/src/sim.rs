@@ -12,7 +12,7 @@ use crate::{Disk, DiskFile, DiskSpace};
 use beam_wire::env::Env;
 use futures::future::BoxFuture;
 use redb::StorageBackend;
-use state::{Content, Names, Op, State, Target};
+use state::{Content, Names, Op, State, DirectoryEntry};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -234,7 +234,7 @@ impl SimDisk {
     }
 
     /// The caller has counted the operation.
-    fn sync(&self, state: &mut State, target: Target) -> io::Result<()> {
+    fn sync(&self, state: &mut State, target: DirectoryEntry) -> io::Result<()> {
         state.syncs += 1;
         if state.syncs_fail {
             if let Some(now) = self.now() {
@@ -316,7 +316,7 @@ impl Disk for SimDisk {
         let mut state = self.lock();
         self.check_process(&state)?;
         state.operate()?;
-        self.sync(&mut state, Target::Directory)
+        self.sync(&mut state, DirectoryEntry::Directory)
     }
 
     fn space(&self) -> io::Result<DiskSpace> {
@@ -337,7 +337,7 @@ impl Disk for SimDisk {
         self.check_process(&state)?;
         state.operate()?;
         let file = state.find(name)?;
-        self.sync(&mut state, Target::File(file))?;
+        self.sync(&mut state, DirectoryEntry::File(file))?;
         state.drop_unwritten(file);
         Ok(())
     }
@@ -416,7 +416,7 @@ impl StorageBackend for SimFile {
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.state()?;
         state.operate()?;
-        self.disk.sync(&mut state, Target::File(self.file))
+        self.disk.sync(&mut state, DirectoryEntry::File(self.file))
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {

@@ -59,7 +59,7 @@ mod update;
 
 pub use algebra::bindings::parse_term;
 pub use algebra::choices::Choices;
-pub use algebra::parse::{Emptied, Query, Request, Text, Update, Written, decode};
+pub use algebra::parse::{Emptied, Query, Request, Text, Update, SourceText, decode};
 pub use algebra::rewrite::TEXT_QUERY;
 pub use algebra::rewrite::{Optimization, check_written_graph};
 pub use beam_cores::{Cores, STACK_BYTES};
@@ -100,7 +100,7 @@ pub use schema::schemas::Schemas;
 pub use update::{
     BLIND_CLEARS_MAX, Change, ChangedFacts, Changes, Large, StreamedMap, WholeViews, plan_update, plan_update_in,
 };
-pub use update::{ChangesSoFar, Draft, Step, Unwritten, edit_reads};
+pub use update::{ChangesSoFar, Draft, DraftInput, Unwritten, edit_reads};
 
 /// What the functions of the engine return.
 pub type Result<T> = std::result::Result<T, QueryError>;

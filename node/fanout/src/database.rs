@@ -1,6 +1,5 @@
 //! Questions for one database, and about the catalog of all.
 
-use beam_wire::internal::PeerInternals;
 use crate::{Fanout, Question, Tally, Topic};
 use beam_remote::view::{Asking, EncodedReplies, View, Views};
 use beam_wire::database::Catalog;

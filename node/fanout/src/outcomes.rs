@@ -1,6 +1,5 @@
 //! Records the outcomes of requests for the ejector, and probes the views that it has ejected.
 
-use beam_wire::internal::PeerInternals;
 use super::Fanout;
 use super::choose::farther_by;
 use super::cover::{Part, within};

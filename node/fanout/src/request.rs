@@ -1,6 +1,5 @@
 //! Sends the requests of one attempt, and turns the replies into events.
 
-use beam_wire::internal::PeerInternals;
 use super::cover::Part;
 use super::hedge::Hedge;
 use super::part::{Asked, Event, Events, Failed};

@@ -10,7 +10,7 @@ use crate::monitor::Monitor;
 use crate::page::Controls;
 use crate::pipeline::admit;
 use crate::pipeline::key;
-use crate::pipeline::known::Known;
+use crate::pipeline::settings_cache::SettingsCache;
 use crate::pipeline::running::Running;
 use crate::protocols::fuseki::activity::Activity;
 use crate::protocols::rdf4j::OwnPrefixes;
@@ -210,7 +210,7 @@ pub(crate) struct Gateway {
     pub monitor: Monitor,
     pub controls: Option<Controls>,
     pub health: Health,
-    pub known: Arc<Known>,
+    pub known: Arc<SettingsCache>,
     pub activity: Activity,
     pub own_prefixes: OwnPrefixes,
     pub budgets: Budgets,

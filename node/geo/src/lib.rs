@@ -32,5 +32,5 @@ pub use read::{DEPTH_MAX, POINTS_MAX};
 pub use relate::{Matrix, Pattern, Relation, relate};
 pub use sphere::EARTH_RADIUS;
 pub use system::System;
-pub use windows::Place;
+pub use windows::SystemBoxes;
 pub use write::WRITTEN_BYTES_MAX;

@@ -6,7 +6,7 @@ use crate::record::{FilesHash, Record, RecordFile};
 use anyhow::Result;
 use beam_client::{Client, Version};
 use beam_client_core::{LoadId};
-use beam_rdf::batch::Mark;
+use beam_rdf::batch::FactPosition;
 use beam_wire::{Epoch, LogIndex};
 use std::io;
 use std::path::PathBuf;
@@ -103,7 +103,7 @@ impl Journal {
     }
 
     /// All facts of the file before `mark` are loaded.
-    pub fn reach(&mut self, mark: &Mark, version: Option<Version>, file_number: Option<u64>, now: Instant) {
+    pub fn reach(&mut self, mark: &FactPosition, version: Option<Version>, file_number: Option<u64>, now: Instant) {
         self.record.reach(mark, version);
         self.record.file_number = file_number;
         if now >= self.save_at {

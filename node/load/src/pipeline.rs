@@ -3,7 +3,7 @@
 use beam_client_core::internal::FileLoadCalls;
 use beam_client::{Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress};
 use beam_client_core::{NamedLoad};
-use beam_rdf::batch::{Batch, BatchError, Batches, Mark};
+use beam_rdf::batch::{Batch, BatchError, Batches, FactPosition};
 use futures::TryStreamExt;
 
 /// What happens during [`load_with`].
@@ -24,7 +24,7 @@ pub struct WrittenBatch {
     /// See [`Batch::files`].
     pub files: Vec<(usize, u64)>,
     /// Where it ends.
-    pub end: Mark,
+    pub end: FactPosition,
 }
 
 /// Makes a load one row of the history.

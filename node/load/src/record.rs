@@ -8,7 +8,7 @@
 use beam_wire::env::files::{self, Writers};
 use beam_client::{Client, ClientError};
 use beam_client_core::{LoadId};
-use beam_rdf::batch::Mark;
+use beam_rdf::batch::FactPosition;
 use beam_rdf::write::text;
 use beam_wire::message::api::Shape;
 use beam_wire::own::own_statement;
@@ -28,7 +28,7 @@ pub struct Record {
     pub files_hash: String,
     /// The number of facts of the next file that are loaded.
     pub facts: u64,
-    /// [`Mark::hash`] of them.
+    /// [`FactPosition::hash`] of them.
     pub facts_hash: String,
     /// The number in the labels of its blank nodes, if it has any.
     pub file_number: Option<u64>,
@@ -42,7 +42,7 @@ pub struct Record {
 
 impl Record {
     /// Notes that the facts of the current file before `mark` are in the database at `version`.
-    pub fn reach(&mut self, mark: &Mark, version: Option<Version>) {
+    pub fn reach(&mut self, mark: &FactPosition, version: Option<Version>) {
         (self.facts, self.facts_hash) = (mark.facts, mark.hash.clone());
         self.version = self.version.max(version.map(|version| (version.epoch.0, version.index.0)));
         self.ask = ask(mark).or(self.ask.take());
@@ -80,7 +80,7 @@ impl Record {
 }
 
 /// Asks for a fact of the batch. Blank nodes match any node.
-fn ask(mark: &Mark) -> Option<String> {
+fn ask(mark: &FactPosition) -> Option<String> {
     let [subject, predicate, object] = mark.sample.fact.each_ref().map(text);
     let fact = format!("{} {} {}", subject.ok()?, predicate.ok()?, object.ok()?);
     let pattern = match &mark.sample.graph {
@@ -173,10 +173,10 @@ mod tests {
     use super::*;
     use beam_rdf::read::Quad;
 
-    fn mark(facts: u64, object: Term, graph: Option<Term>) -> Mark {
+    fn mark(facts: u64, object: Term, graph: Option<Term>) -> FactPosition {
         let iri = |text: &str| Term::Iri(text.into());
         let sample = Quad { fact: [Term::Blank("0f-1".into()), iri("x:p"), object], graph };
-        Mark { file: 0, facts, hash: format!("hash of {facts}"), sample }
+        FactPosition { file: 0, facts, hash: format!("hash of {facts}"), sample }
     }
 
     #[test]

@@ -51,7 +51,7 @@ struct Shard {
     /// The amount of work for each request, by its trace id.
     requests: HashMap<u128, u32>,
     /// The shards take turns in the slots of the journal, so the step at position `i` has slot `i * SHARDS` plus that of its shard.
-    steps: Vec<Option<Step>>,
+    steps: Vec<Option<Computation>>,
     steps_begun: u64,
 }
 
@@ -63,7 +63,7 @@ struct Completed {
 
 /// A computation on one thread, without a pause.
 #[derive(Clone)]
-pub(super) struct Step {
+pub(super) struct Computation {
     pub number: u64,
     pub work: Arc<Subject>,
     pub thread: Thread,
@@ -154,7 +154,7 @@ impl Shared {
     }
 
     /// The steps that run now, each with its slot in the journal.
-    pub fn steps(&self) -> Vec<(usize, Step)> {
+    pub fn steps(&self) -> Vec<(usize, Computation)> {
         let mut all = Vec::new();
         for (first, shard) in self.shards.each().enumerate() {
             let slots = (first..).step_by(SHARDS);
@@ -164,7 +164,7 @@ impl Shared {
     }
 
     /// Lends the place of the step with a slot.
-    pub fn at_slot<T>(&self, slot: usize, change: impl FnOnce(&mut Option<Step>) -> T) -> T {
+    pub fn at_slot<T>(&self, slot: usize, change: impl FnOnce(&mut Option<Computation>) -> T) -> T {
         change(&mut self.shards.of(slot as u64).steps[slot / SHARDS])
     }
 
@@ -226,7 +226,7 @@ impl Steps {
                 steps.push(None);
                 steps.len() - 1
             });
-            steps[position] = Some(Step { number, work, thread, clock, is_in_journal });
+            steps[position] = Some(Computation { number, work, thread, clock, is_in_journal });
             position * SHARDS + first
         };
         let _taken = Taken { shared, slot, is_in_journal };
@@ -303,7 +303,7 @@ mod tests {
                 |trace: u128| running.begin(trace * 3, query_text(&trace.to_string()), None, Control::default());
             nested(&Vec::from_iter((0..100).map(begin)), &|| {
                 assert_eq!(std::collections::BTreeSet::from_iter(suspects()).len(), 100);
-                let is_own = |(slot, step): &(usize, Step)| {
+                let is_own = |(slot, step): &(usize, Computation)| {
                     running.0.at_slot(*slot, |own| own.as_ref().unwrap().number) == step.number
                 };
                 assert_eq!(running.0.steps().into_iter().filter(is_own).count(), 100);

@@ -8,7 +8,7 @@
 //! only if it must, and one without a supervisor never.
 
 use super::list::Quarantine;
-use super::running::{Running, Shared, Step, Thread};
+use super::running::{Running, Shared, Computation, Thread};
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::contain::Incident;
@@ -134,7 +134,7 @@ impl Watchdog {
     }
 
     /// Records the incident, and ends the process if it should.
-    fn hangs(&self, running: &Shared, slot: usize, step: &Step) {
+    fn hangs(&self, running: &Shared, slot: usize, step: &Computation) {
         let (node, query) = (&self.node, &step.work.entry.query);
         let now = self.env.unix_time();
         let incident = Incident { id: self.env.random_u64(), node: node.clone(), at: now, is_hang: true };
@@ -163,7 +163,7 @@ impl Watchdog {
 }
 
 /// Changes a step and its slot, unless it has ended meanwhile.
-fn while_in_slot(running: &Shared, slot: usize, step: &Step, change: impl FnOnce(&mut Step)) {
+fn while_in_slot(running: &Shared, slot: usize, step: &Computation, change: impl FnOnce(&mut Computation)) {
     running.at_slot(slot, |current| current.as_mut().filter(|current| current.number == step.number).map(change));
 }
 

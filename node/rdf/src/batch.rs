@@ -29,12 +29,12 @@ pub struct Batch {
     /// The numbers of its files, each with the facts that it has added.
     pub files: Vec<(usize, u64)>,
     /// Where it ends.
-    pub end: Mark,
+    pub end: FactPosition,
 }
 
 /// A place in a file, by the facts before it: so it is found again in a file that was compressed anew, or corrected after this place.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mark {
+pub struct FactPosition {
     /// The number of the file, counted from 0.
     pub file: usize,
     /// How many facts of that file are before it, including duplicates.
@@ -265,7 +265,7 @@ impl Tally {
         }
         let ends = parts.iter().skip(1).map(|part| part.facts_before).chain([builder.len()]);
         let files = parts.iter().zip(ends).map(|(part, end)| (part.file, (end - part.facts_before) as u64)).collect();
-        let end = Mark { file: self.file, facts: self.taken, hash: self.hash_text(), sample };
+        let end = FactPosition { file: self.file, facts: self.taken, hash: self.hash_text(), sample };
         Batch { builder, read: parts.iter().map(|part| part.read).sum(), files, end }
     }
 

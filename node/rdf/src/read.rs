@@ -31,7 +31,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use text::Place;
+use text::LineAndColumn;
 
 mod allowance;
 mod archive;
@@ -333,7 +333,7 @@ type Found = Result<Quad, Invalid>;
 /// A text is not valid.
 #[derive(Clone, Debug)]
 struct Invalid {
-    place: Option<Place>,
+    place: Option<LineAndColumn>,
     message: String,
     fate: Fate,
 }
@@ -350,20 +350,20 @@ enum Fate {
 }
 
 impl Invalid {
-    fn fatal(place: Option<Place>, message: String) -> Invalid {
+    fn fatal(place: Option<LineAndColumn>, message: String) -> Invalid {
         Invalid { place, message, fate: Fate::Fatal }
     }
 
-    fn part(place: Place, message: String, text: &[u8]) -> Invalid {
+    fn part(place: LineAndColumn, message: String, text: &[u8]) -> Invalid {
         Invalid { place: Some(place), message, fate: Fate::Skippable(String::from_utf8_lossy(text).trim().to_owned()) }
     }
 
     /// For a part whose text is of no use to the user.
-    fn skippable(place: Option<Place>, message: String) -> Invalid {
+    fn skippable(place: Option<LineAndColumn>, message: String) -> Invalid {
         Invalid { place, message, fate: Fate::Skippable(String::new()) }
     }
 
-    fn repaired(place: Option<Place>, message: String) -> Invalid {
+    fn repaired(place: Option<LineAndColumn>, message: String) -> Invalid {
         Invalid { place, message, fate: Fate::Repaired }
     }
 

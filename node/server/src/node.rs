@@ -17,7 +17,6 @@ mod start;
 mod turns;
 mod vitals;
 
-use beam_client_core::internal::StatusCalls;
 pub use memory::{GatewayPlace, MemoryPlan, memory_limit_bytes};
 pub use readiness::{NotReady, Readiness};
 pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};

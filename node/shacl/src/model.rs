@@ -61,14 +61,14 @@ pub struct Shape {
     pub name: String,
     /// None for a node shape, whose only value is the focus node.
     pub path: Option<Path>,
-    pub targets: Vec<Target>,
+    pub targets: Vec<ShapeTarget>,
     pub constraints: Vec<Constraint>,
     pub messages: Vec<Term>,
     pub structure: Structure,
 }
 
 #[derive(Debug)]
-pub enum Target {
+pub enum ShapeTarget {
     Nodes(BTreeMap<TermId, oxrdf::Term>),
     Class(TermId),
     /// The nodes from which a property leads on in one direction.

@@ -4,7 +4,7 @@
 //! of the data, while the subclasses may be anywhere. A query sees both. What it would also select in the vocabulary alone is a
 //! target only if the data gives it a type, or if the query selects it in the data alone.
 
-use super::model::{CANDIDATE, PatternId, ShapeId, Target, TargetQuery};
+use super::model::{CANDIDATE, PatternId, ShapeId, ShapeTarget, TargetQuery};
 use super::sets::{Nodes, column, nodes_in, without};
 use super::validator::Validator;
 use beam_engine::parts::{Batch, sorted};
@@ -19,12 +19,12 @@ impl Validator<'_, '_> {
         let mut all = Vec::new();
         for target in &self.shapes.all[shape].targets {
             all.extend(match target {
-                Target::Nodes(nodes) => {
+                ShapeTarget::Nodes(nodes) => {
                     nodes.values().map(|node| self.cx.ids.add(node.clone())).collect::<Result<_>>()?
                 }
-                Target::Class(class) => self.instances(&self.cx.ids.number([*class])?).await?,
-                Target::Having(property, direction) => nodes_in(&self.all_steps(property, *direction).await?),
-                Target::Query(query) => {
+                ShapeTarget::Class(class) => self.instances(&self.cx.ids.number([*class])?).await?,
+                ShapeTarget::Having(property, direction) => nodes_in(&self.all_steps(property, *direction).await?),
+                ShapeTarget::Query(query) => {
                     let selected = self.selected(query, query.all, Batch::of(1)).await?;
                     self.without_vocabulary(query, selected).await?
                 }
@@ -44,22 +44,22 @@ impl Validator<'_, '_> {
         Ok(without(nodes, &others))
     }
 
-    async fn among(&self, target: &Target, nodes: &[Id]) -> Result<Nodes> {
+    async fn among(&self, target: &ShapeTarget, nodes: &[Id]) -> Result<Nodes> {
         match target {
-            Target::Nodes(listed) => {
+            ShapeTarget::Nodes(listed) => {
                 let terms = nodes.iter().zip(self.cx.ids.term_ids(nodes)?);
                 Ok(terms.filter(|(_, term)| listed.contains_key(term)).map(|(node, _)| *node).collect())
             }
-            Target::Class(class) => self.with_class(self.stated_types(nodes).await?, &[*class]).await,
-            Target::Having(property, direction) if nodes.len() <= SINGLE_NODES_MAX => {
+            ShapeTarget::Class(class) => self.with_class(self.stated_types(nodes).await?, &[*class]).await,
+            ShapeTarget::Having(property, direction) if nodes.len() <= SINGLE_NODES_MAX => {
                 let mut having = Vec::new();
                 for node in nodes {
                     having.extend(self.has_values((property, *direction), *node, 1, &[]).await?.then_some(*node));
                 }
                 Ok(having)
             }
-            Target::Having(property, direction) => Ok(nodes_in(&self.stated_step(property, *direction, nodes).await?)),
-            Target::Query(query) => {
+            ShapeTarget::Having(property, direction) => Ok(nodes_in(&self.stated_step(property, *direction, nodes).await?)),
+            ShapeTarget::Query(query) => {
                 self.without_vocabulary(query, self.selected_among(query, query.among, nodes).await?).await
             }
         }

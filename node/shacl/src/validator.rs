@@ -4,7 +4,7 @@ use super::classes::KnownClasses;
 use super::conformance::Verdicts;
 use super::facts::KnownFacts;
 use super::graph::obstacle;
-use super::model::{Arguments, PATH, PatternId, ShapeId, Shapes, THIS, Target, VALUE};
+use super::model::{Arguments, PATH, PatternId, ShapeId, Shapes, THIS, ShapeTarget, VALUE};
 use super::report::Outcome;
 use beam_engine::parts::{
     Batch, Bits, Context, Cx, Dataset, Join, Prepared, Releaser, Var, VocabularyReader, lock, rows_for, sorted,
@@ -105,7 +105,7 @@ impl<'a, 's> Validator<'a, 's> {
         self.compile(&Vec::from_iter(0..self.shapes.patterns.len())).await?;
         // The data may not have the texts of target nodes, so they must be among the ids that are never released.
         for target in self.shapes.all.iter().flat_map(|shape| &shape.targets) {
-            if let Target::Nodes(nodes) = target {
+            if let ShapeTarget::Nodes(nodes) = target {
                 nodes.values().try_for_each(|node| cx.ids.add(node.clone()).map(drop))?;
             }
         }

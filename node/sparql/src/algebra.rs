@@ -269,12 +269,12 @@ pub struct Update {
     /// There may be none.
     pub operations: Vec<Operation>,
     /// Where each of them is written.
-    pub places: Vec<Place>,
+    pub places: Vec<OperationSpan>,
 }
 
 /// Where an operation is written, in bytes before the end of the text.
 #[derive(Clone, Copy, Debug)]
-pub struct Place {
+pub struct OperationSpan {
     /// The declarations before it begin here.
     pub prologue: usize,
     /// Its first keyword.

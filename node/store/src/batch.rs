@@ -3,7 +3,7 @@
 use super::Result;
 use super::checkpoint::pack;
 use super::checksums::Checksum;
-use super::doomed::WrittenTombstones;
+use super::pending_deletes::WrittenTombstones;
 use super::draft::Draft;
 use super::layer::Layer;
 use super::progress::{Clear, Progress};

@@ -4,7 +4,7 @@ use super::Result;
 use super::layer::Layer;
 use super::progress::{Clear, ClearedGraphs};
 use super::state::State;
-use beam_segments::{Block, Lifetimes, NEVER, Order, Segment, SegmentError, Table, Target, Tombstones};
+use beam_segments::{Block, Lifetimes, NEVER, Order, Segment, SegmentError, Table, LiveTable, Tombstones};
 use beam_wire::settings::RESERVED;
 use beam_wire::{LogIndex, TermId};
 use immutable_chunkmap::map::MapS;
@@ -157,7 +157,7 @@ fn has_named_graphs(segment: &Segment) -> bool {
 
 /// The deleted rows of one live table of a layer.
 pub struct Deletions {
-    target: Target,
+    target: LiveTable,
     clears: Clears,
     /// The local id of the default graph, if the layer has it.
     default_graph: Option<u64>,

@@ -74,7 +74,7 @@ impl Drop for HeldLayers {
 }
 
 /// A job whose files are written.
-pub struct Written {
+pub struct FinishedJob {
     output: Output,
     job: Job,
 }
@@ -368,7 +368,7 @@ impl Store {
 
 impl Job {
     /// Writes its files. It fails soon after it `is_cancelled`.
-    pub fn write(self, is_cancelled: &dyn Fn() -> bool) -> Result<Written> {
+    pub fn write(self, is_cancelled: &dyn Fn() -> bool) -> Result<FinishedJob> {
         let Job { work, state, store } = &self;
         let index = |layer: &Layer| store.reader_of(state.clone()).write_index_files(layer, is_cancelled);
         let output = match work {
@@ -396,7 +396,7 @@ impl Job {
             }
             Work::Released => Output::Released(Converted::write(store, state, is_cancelled)?),
         };
-        Ok(Written { output, job: self })
+        Ok(FinishedJob { output, job: self })
     }
 }
 
@@ -414,10 +414,10 @@ impl Drop for Job {
     }
 }
 
-impl Written {
+impl FinishedJob {
     /// Puts the new files in the place of what they were made from.
     pub fn switch(self) -> Result<()> {
-        let Written { output, job } = self;
+        let FinishedJob { output, job } = self;
         let store = &job.store;
         match (output, &job.work) {
             (Output::Indexes(indexes), _) => {

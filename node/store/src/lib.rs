@@ -42,7 +42,7 @@
 //! `docs/internals/formats.md` has the format, and the order of syncs.
 
 mod activity;
-mod aside;
+mod old_files;
 mod batch;
 mod borrow;
 mod checkpoint;
@@ -52,7 +52,7 @@ mod cut;
 mod damaged;
 mod deletions;
 mod disk_space;
-mod doomed;
+mod pending_deletes;
 mod download;
 mod draft;
 mod erasures;
@@ -92,7 +92,7 @@ pub use checkpoint::{CheckpointPieces, SLOTS, slots_key};
 pub use cut::{CutOrder, DatabaseCut};
 pub use deletions::Deletions;
 pub use disk_space::{Reserve, room_for_inserts};
-pub use doomed::{Doomed, DoomedRows, LiveFact, WrittenTombstones};
+pub use pending_deletes::{DeleteOutcome, PendingDeletes, LiveFact, WrittenTombstones};
 pub use download::Download;
 pub use draft::Draft;
 pub use error::{OpenError, StorageError};
@@ -104,13 +104,13 @@ pub use held::HeldRanges;
 pub use identity::Identity;
 pub use image::Image;
 pub use indexes::{BoxPart, BoxParts, Group, IndexKind, Readable, Summary, TextPart};
-pub use jobs::{Job, PruneStep, Pruning, Written};
+pub use jobs::{Job, PruneStep, Pruning, FinishedJob};
 pub use layer::Layer;
 pub use open::{IMAGE_LAYOUTS, LAYOUT};
 pub use options::{Disks, StoreOptions};
 pub use progress::{Clear, ClearedGraphs, Progress, Rules, Unsettled};
 pub use snapshot::{Snapshot, TermScan};
 pub use store::Store;
-pub use versions::{Cursor, FactVersion, Selection, Step, Versions, facts_at};
+pub use versions::{Cursor, FactVersion, Selection, ScanStep, Versions, facts_at};
 
 type Result<T> = std::result::Result<T, StorageError>;

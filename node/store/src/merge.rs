@@ -7,7 +7,7 @@ use super::layer::Layer;
 use super::state::State;
 use super::store::Store;
 use super::tombstones::Deletion;
-use super::versions::{Cursor, Selection, Step};
+use super::versions::{Cursor, Selection, ScanStep};
 use beam_segments::{Block, Lifetimes, NEVER, Order, SegmentError, Surroundings, Table, Tombstone};
 use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};
@@ -149,14 +149,14 @@ impl Merged {
             let mut deletions = Vec::new();
             loop {
                 let step = cursor.step()?;
-                if let Step::Found((fact, inserted, Some(deleted))) = step {
+                if let ScanStep::Found((fact, inserted, Some(deleted))) = step {
                     deletions.push(Deletion { fact, orders, inserted, deleted });
                 }
-                if deletions.len() == DELETIONS_TOGETHER || matches!(step, Step::End) {
+                if deletions.len() == DELETIONS_TOGETHER || matches!(step, ScanStep::End) {
                     // Some may have no row: the merge has seen them, and has made them past versions.
                     self.result.find_rows(&std::mem::take(&mut deletions), &mut self.tombstones)?;
                 }
-                if matches!(step, Step::End) {
+                if matches!(step, ScanStep::End) {
                     break;
                 }
             }

@@ -24,7 +24,7 @@ use beam_segments::Memory;
 use beam_wire::Name;
 use beam_wire::message::view::Served;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write};
+use std::io::{self};
 use std::path::Path;
 
 /// The version of the disk format. Layouts 1 and 2 are [converted](released), and layout 3 is read as it is.
@@ -48,7 +48,7 @@ impl Store {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         fs::create_dir_all(directory).map_err(io)?;
         let locked = lock_directory(directory)?;
-        super::aside::finish_moving(directory, &*options.disks).map_err(io)?;
+        super::old_files::finish_moving(directory, &*options.disks).map_err(io)?;
         let identity = Identity::read(directory).map_err(io)?;
         identity.check(directory, cluster, serves)?;
         let opened = || {

@@ -222,7 +222,7 @@ enum Source {
 }
 
 /// The result of a bounded amount of work.
-pub enum Step<T = FactVersion> {
+pub enum ScanStep<T = FactVersion> {
     /// The next version.
     Found(T),
     /// A page had none.
@@ -242,19 +242,19 @@ impl Cursor {
     }
 
     /// Reads at most one page of rows, unless it makes an excerpt of a dictionary that does not fit in memory.
-    pub fn step(&mut self) -> Result<Step> {
+    pub fn step(&mut self) -> Result<ScanStep> {
         Ok(match self.next_row()? {
-            Step::Found(((terms, inserted), deleted)) => Step::Found((self.0.restore(terms), inserted, deleted)),
-            Step::Skipped => Step::Skipped,
-            Step::End => Step::End,
+            ScanStep::Found(((terms, inserted), deleted)) => ScanStep::Found((self.0.restore(terms), inserted, deleted)),
+            ScanStep::Skipped => ScanStep::Skipped,
+            ScanStep::End => ScanStep::End,
         })
     }
 
     #[inline]
-    fn next_row(&mut self) -> Result<Step<Row>> {
+    fn next_row(&mut self) -> Result<ScanStep<Row>> {
         match &mut self.1 {
             Source::Table(rows) => rows.step(),
-            Source::Released(rows) => Ok(rows.next().transpose()?.map_or(Step::End, Step::Found)),
+            Source::Released(rows) => Ok(rows.next().transpose()?.map_or(ScanStep::End, ScanStep::Found)),
         }
     }
 }
@@ -266,9 +266,9 @@ impl Iterator for Cursor {
     fn next(&mut self) -> Option<Result<Row>> {
         loop {
             match self.next_row() {
-                Ok(Step::Found(row)) => return Some(Ok(row)),
-                Ok(Step::Skipped) => {}
-                Ok(Step::End) => return None,
+                Ok(ScanStep::Found(row)) => return Some(Ok(row)),
+                Ok(ScanStep::Skipped) => {}
+                Ok(ScanStep::End) => return None,
                 Err(error) => return Some(Err(error)),
             }
         }
@@ -292,14 +292,14 @@ struct TableRows {
 
 impl TableRows {
     #[inline]
-    fn step(&mut self) -> Result<Step<Row>> {
+    fn step(&mut self) -> Result<ScanStep<Row>> {
         if self.translated.is_empty() {
             if self.selected.is_empty() && !self.select()? {
-                return Ok(Step::End);
+                return Ok(ScanStep::End);
             }
             self.translate()?;
         }
-        Ok(self.translated.pop().map_or(Step::Skipped, Step::Found))
+        Ok(self.translated.pop().map_or(ScanStep::Skipped, ScanStep::Found))
     }
 
     /// Reads the next block, and finds its wanted rows. Returns false at the end.

@@ -252,8 +252,8 @@ fn transactions_are_serializable(ann: &User<'_>, bob: &User<'_>) -> String {
 
 fn a_failed_write_ends_its_transaction(ann: &User<'_>, bob: &User<'_>, gateway: &Server) {
     let half = "<urn:g> { <urn:half> <urn:p> 1 }";
-    type Step<'a> = &'a dyn Fn(&str) -> RequestBuilder;
-    let failures: [(u16, Step<'_>); 7] = [
+    type RequestAt<'a> = &'a dyn Fn(&str) -> RequestBuilder;
+    let failures: [(u16, RequestAt<'_>); 7] = [
         (400, &|path| bob.add(path, "<urn:g> { broken")),
         (403, &|path| bob.add(path, "<urn:a> <urn:p> 1 .")),
         (403, &|path| bob.update(path, "INSERT DATA { <urn:a> <urn:p> 1 }")),

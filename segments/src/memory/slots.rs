@@ -32,9 +32,9 @@ struct State {
 
 /// None for a shelf without pages.
 type Shelves<P> = Vec<Option<Shelf<P>>>;
-type Shelf<P> = Arc<[OnceLock<Kept<P>>]>;
+type Shelf<P> = Arc<[OnceLock<CachedPage<P>>]>;
 
-struct Kept<P> {
+struct CachedPage<P> {
     page: P,
     bytes: u32,
     is_used: AtomicBool,
@@ -75,7 +75,7 @@ impl<P: Clone + Send + Sync + 'static> Slots<P> {
             table.replace(position, Some(shelf.clone()));
             shelf
         });
-        if shelf[number % SHELF_SLOTS].set(Kept { page, bytes, is_used: AtomicBool::new(true) }).is_ok() {
+        if shelf[number % SHELF_SLOTS].set(CachedPage { page, bytes, is_used: AtomicBool::new(true) }).is_ok() {
             state.charge.add(bytes as usize);
         }
         drop(state);
@@ -120,7 +120,7 @@ impl<P: Clone + Send + Sync> Cache for Table<P> {
         let mut freed = 0;
         let swept = shelf.iter().map(|slot| match slot.get() {
             Some(kept) if kept.is_used.swap(false, Relaxed) => {
-                OnceLock::from(Kept { page: kept.page.clone(), bytes: kept.bytes, is_used: AtomicBool::new(false) })
+                OnceLock::from(CachedPage { page: kept.page.clone(), bytes: kept.bytes, is_used: AtomicBool::new(false) })
             }
             unused => {
                 freed += unused.map_or(0, |kept| kept.bytes as usize);

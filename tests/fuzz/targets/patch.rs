@@ -3,7 +3,7 @@
 #![no_main]
 
 use beam_fuzz::Limits;
-use beam_rdf::read::patch::{Block, Changes, Checks, Mark, PatchReader};
+use beam_rdf::read::patch::{Block, Changes, Checks, RowBoundary, PatchReader};
 use beam_rdf::read::{Allowance, OddTerms};
 use beam_rdf::write::patch::PatchWriter;
 use beam_wire::Term;
@@ -47,7 +47,7 @@ fn what_is_written_is_read_again(rows: &[FactChange]) {
 
     let mut changes = Changes::new(MEMORY_BYTES);
     let checks = Checks { odd_terms: OddTerms::Keep, ..Checks::default() };
-    let reader = PatchReader::resume(Cursor::new(patch.text), "written", Mark::default());
+    let reader = PatchReader::resume(Cursor::new(patch.text), "written", RowBoundary::default());
     reader.with_checks(checks).read_all(&mut changes).unwrap();
     assert_eq!(net(changes), rows);
 }
@@ -56,7 +56,7 @@ fn what_is_written_is_read_again(rows: &[FactChange]) {
 fn read_while_growing(text: &[u8]) -> Vec<FactChange> {
     let part = |from: u64, to: usize| Cursor::new(text[from as usize..to].to_vec());
     let mut changes = Changes::new(MEMORY_BYTES);
-    let mut half = PatchReader::resume(part(0, text.len() / 2), "half", Mark::default()).growing();
+    let mut half = PatchReader::resume(part(0, text.len() / 2), "half", RowBoundary::default()).growing();
     while half.read_block(&mut changes).unwrap() == Block::Complete {}
 
     let mark = half.mark();

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use beam_backup::Source;
 use beam_backup::directory::database::{Taken, back_up_database, base_in, check, log_in};
 use beam_backup::directory::fill::{FillError, fill};
-use beam_backup::restore::Target;
+use beam_backup::restore::NewLog;
 use beam_backup::directory::restore;
 use beam_backup::directory::verify::verify_base;
 use beam_client::{Client, Position, Version};
@@ -58,7 +58,7 @@ async fn is_as_after(client: &Client, i: usize, position: Position) -> Result<()
 }
 
 /// The versions of all writes, by number.
-type Written = Arc<Mutex<Vec<Version>>>;
+type WriteVersions = Arc<Mutex<Vec<Version>>>;
 
 /// Runs backups from one datacenter.
 struct Operator {
@@ -109,7 +109,7 @@ async fn under_load(world: SimWorld, directory: std::path::PathBuf) -> Result<(V
     let here = &clients[&datacenters[0]];
     let admin = cluster.client(&datacenters[0], &datacenters[..1], ClientRole::Admin).await?;
     admin.set_text_index("urn:says", beam_client::Analyzer::Words).await?;
-    let written = Written::default();
+    let written = WriteVersions::default();
     for i in 0..70 {
         let version = write(here, i).await?;
         written.lock().expect("not poisoned").push(version);
@@ -221,7 +221,7 @@ async fn restore_with_other_partitions(
 
     // Restores one log node and the views of two datacenters. Those of the third start empty.
     let seed = topology.nodes_with(Role::Log).next().context("a log node")?;
-    let target = Target {
+    let target = NewLog {
         disk: cluster.disk(&seed.name).context("its disk")?,
         options: log_options(&topology, seed).store,
         node: LogNode { node: seed.name.clone(), datacenter: seed.datacenter.clone() },

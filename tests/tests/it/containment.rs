@@ -5,7 +5,7 @@ use beam_backup::Source;
 use beam_backup::directory::database::{Taken, back_up_database, check, log_in};
 use beam_backup::export::stopped::{StoppedError, StoppedViews};
 use beam_backup::directory::fill::fill;
-use beam_backup::restore::Target;
+use beam_backup::restore::NewLog;
 use beam_backup::directory::restore;
 use beam_client::{Client, Position, Version};
 use beam_disk::sim::Loss;
@@ -64,7 +64,7 @@ impl Story {
         let mut cluster = SimCluster::prepare(world, 0.0, small)?;
         let (env, topology) = (cluster.env(), cluster.topology.clone());
         let seed = topology.nodes_with(Role::Log).next().context("a log node")?;
-        let target = Target {
+        let target = NewLog {
             disk: cluster.disk(&seed.name).context("its disk")?,
             options: log_options(&topology, seed).store,
             node: LogNode { node: seed.name.clone(), datacenter: seed.datacenter.clone() },

@@ -39,7 +39,7 @@ fn small(topology: &mut Topology) {
 }
 
 /// The written facts: numbered subjects with incompressible text.
-struct Written {
+struct NumberedFacts {
     facts: Vec<String>,
     random: Env,
 }
@@ -47,7 +47,7 @@ struct Written {
 /// Bytes of each text.
 const TEXT: usize = 128 << 10;
 
-impl Written {
+impl NumberedFacts {
     /// Writes `count` more facts.
     async fn more(&mut self, client: &Client, count: usize) -> Result<()> {
         for _ in 0..count {
@@ -113,7 +113,7 @@ fn the_log_is_truncated_automatically_but_waits_for_missing_views() {
 }
 
 async fn story(world: SimWorld) -> Result<()> {
-    let mut written = Written { facts: Vec::new(), random: world.env("texts") };
+    let mut written = NumberedFacts { facts: Vec::new(), random: world.env("texts") };
     let mut cluster = SimCluster::start(world, 0.0, small).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;
@@ -198,12 +198,12 @@ struct ManualTruncation {
     env: Env,
     log: RemoteLog,
     clients: BTreeMap<Name, Client>,
-    written: Written,
+    written: NumberedFacts,
 }
 
 impl ManualTruncation {
     async fn begin(world: SimWorld) -> Result<ManualTruncation> {
-        let written = Written { facts: Vec::new(), random: world.env("texts") };
+        let written = NumberedFacts { facts: Vec::new(), random: world.env("texts") };
         let change = |topology: &mut Topology| {
             small(topology);
             (topology.log.keep_entries, topology.log.hold_bytes) = (None, None);

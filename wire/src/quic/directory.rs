@@ -124,7 +124,7 @@ pub type NobodyKnown = DiscoveryError;
 /// The discovered nodes, kept up to date in the background. Clones share them; dropping the last one ends the background tasks.
 #[derive(Clone)]
 pub struct Directory {
-    known: Arc<Known>,
+    known: Arc<DirectoryState>,
     background: Arc<Background>,
 }
 
@@ -138,7 +138,7 @@ struct Background {
     following: Mutex<Option<(LiveTopology, Task)>>,
 }
 
-struct Known {
+struct DirectoryState {
     zone: String,
     table: Mutex<Table>,
     changed: Notify,
@@ -191,7 +191,7 @@ impl Directory {
             Service { is_preset: true, nodes, ..Service::default() }
         };
         let services = keys.iter().map(|key| (key.clone(), preset(key))).collect();
-        let known = Arc::new(Known {
+        let known = Arc::new(DirectoryState {
             zone,
             table: Mutex::new(Table { version: 0, services, former: BTreeMap::new() }),
             changed: Notify::new(),
@@ -285,7 +285,7 @@ pub impl Directory {
 
 impl Background {
     /// Resolves these names from now on, and no others.
-    fn resolve(&self, known: &Arc<Known>, names: Vec<(Role, Name)>) {
+    fn resolve(&self, known: &Arc<DirectoryState>, names: Vec<(Role, Name)>) {
         let refresh = |(role, datacenter)| {
             let refresh = resolve::refresh(self.env.clone(), known.clone(), role, datacenter, self.options.clone());
             self.env.tasks().serve("directory.refresh", refresh)
@@ -295,7 +295,7 @@ impl Background {
     }
 }
 
-impl Known {
+impl DirectoryState {
     fn table(&self) -> std::sync::MutexGuard<'_, Table> {
         self.table.lock().expect("no panic while the table is locked")
     }

@@ -33,7 +33,7 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use hosts::{Fallback, Hosts};
 use opened::{Counted, Opened};
 use outages::Outages;
-use places::{Admission, Place, Places};
+use places::{Admission, HandshakeSlot, Places};
 use quinn::{Connection, VarInt};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -338,7 +338,7 @@ impl Peers {
         }
     }
 
-    async fn await_place(&self, from: IpAddr) -> Option<Place> {
+    async fn await_place(&self, from: IpAddr) -> Option<HandshakeSlot> {
         let until = self.inner.env.now() + PLACE_TIMEOUT;
         while self.inner.env.now() < until {
             self.inner.env.sleep(PLACE_INTERVAL).await;
@@ -349,7 +349,7 @@ impl Peers {
         None
     }
 
-    async fn shake(self, incoming: quinn::Incoming, _place: Place) {
+    async fn shake(self, incoming: quinn::Incoming, _place: HandshakeSlot) {
         let from = incoming.remote_address();
         match self.inner.env.timeout(GREETING_TIMEOUT, self.welcome(incoming)).await {
             Ok(Ok(_)) => {}

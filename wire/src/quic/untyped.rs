@@ -2,7 +2,6 @@
 //!
 //! An `async fn` is compiled again in each crate that awaits it, so these functions return boxed futures.
 
-use crate::internal::CallerInternals;
 use super::CallOptions;
 use super::frame::{
     self, CallHeader, FRAME_BYTES_MAX, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason,

@@ -46,7 +46,7 @@ pub(super) struct Inverse<'a> {
 }
 
 /// What the last step adds to the parts.
-enum Step {
+enum InverseChanges {
     Delete(Vec<Fact>),
     Insert(Batch),
 }
@@ -64,13 +64,13 @@ impl Inverse<'_> {
         let looking_up = async move {
             while let Some(page) = pages.recv().await {
                 let facts = |inserted| page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact).collect();
-                let _ = to_parts.send(Step::Delete(facts(true))).await;
+                let _ = to_parts.send(InverseChanges::Delete(facts(true))).await;
                 if is_planted(Bug::RevertOnlyDeletes) {
                     continue;
                 }
                 let mut batches = self.past.batches(self.undone.span.at, facts(false));
                 while let Some(batch) = batches.try_next().await? {
-                    let _ = to_parts.send(Step::Insert(batch)).await;
+                    let _ = to_parts.send(InverseChanges::Insert(batch)).await;
                 }
             }
             Ok(())
@@ -78,12 +78,12 @@ impl Inverse<'_> {
         let building = async {
             while let Some(step) = parts.meanwhile(steps.recv()).await? {
                 match step {
-                    Step::Delete(facts) => {
+                    InverseChanges::Delete(facts) => {
                         for fact in &facts {
                             parts.add(Change::Delete, fact, |_| None).await?;
                         }
                     }
-                    Step::Insert(Batch { facts, terms }) => {
+                    InverseChanges::Insert(Batch { facts, terms }) => {
                         for fact in &facts {
                             parts.add(Change::Insert, fact, |id| terms.get(id)).await?;
                         }

@@ -8,7 +8,7 @@
 
 use beam_wire::internal::TransactionKeyInternals;
 use beam_wire::internal::IsolationInternals;
-use super::step::{Kept, KeptStep, Progress, Writer};
+use super::step::{ReplayLog, KeptStep, Progress, Writer};
 use super::{Transaction, Transactions, lock};
 use crate::database::{Databases, Wanted};
 use crate::update::{Facts, Planner, refusal};
@@ -73,8 +73,8 @@ impl Transaction {
         check_rights(&progress, rights)?;
         let may_replan = self.isolate(&mut progress, origin.deadline).await?;
 
-        let (steps, _held) = match std::mem::replace(&mut progress.kept, Kept::Nothing) {
-            Kept::All { steps, held, .. } if may_replan => (Some(steps), held),
+        let (steps, _held) = match std::mem::replace(&mut progress.kept, ReplayLog::Nothing) {
+            ReplayLog::All { steps, held, .. } if may_replan => (Some(steps), held),
             _ => (None, None),
         };
         let replan = if steps.is_some() { Replan::UntilDeadline } else { Replan::Never };

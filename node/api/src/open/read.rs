@@ -6,7 +6,7 @@
 use super::{InUse, Transactions, lock};
 use crate::database::Database;
 use crate::update::{Planner, refusal};
-use beam_engine::{QueryError, Reads, Rights, Step, Unwritten};
+use beam_engine::{QueryError, Reads, Rights, DraftInput, Unwritten};
 use beam_fanout::exposure::Origin;
 use beam_wire::message::open::{Opened, not_open};
 use beam_wire::{CallError, DatabaseName, Version};
@@ -64,7 +64,7 @@ impl Transactions {
             let writer = progress.writer.as_ref().expect("a draft without steps is ready");
             let Planner { source, limits, _admitted } = transaction.planner(at, writer, origin).await?;
             // A clone does the work, so that the transaction outlives a query that fails or is cancelled here.
-            let preparing = progress.draft.clone().step(Step::PrepareToRead, &source, limits, &self.env);
+            let preparing = progress.draft.clone().step(DraftInput::PrepareToRead, &source, limits, &self.env);
             progress.draft = preparing.await.map_err(|error| transaction.database.with_name(unreadable(error)))?;
         }
         let changes = progress.draft.unwritten().expect("the draft is ready");

@@ -9,7 +9,7 @@ use super::Transaction;
 use crate::update::{Planner, SearchAt, Searched, refusal};
 use crate::write::{Collected, Parts, Sender};
 use beam_engine::UnusableValues;
-use beam_engine::{ChangesSoFar, Draft, Held, Memory, Step, edit_reads};
+use beam_engine::{ChangesSoFar, Draft, Held, Memory, DraftInput, edit_reads};
 use beam_fanout::exposure::Origin;
 use beam_fanout::lookup::Lookups;
 use beam_wire::command::JOINED_BYTES_MAX;
@@ -45,7 +45,7 @@ pub(super) struct Progress {
     pub ahead: Option<Ahead>,
     /// None before the first step that writes.
     pub writer: Option<Writer>,
-    pub kept: Kept,
+    pub kept: ReplayLog,
     /// A step was a SPARQL update, which may make other terms when it is planned again.
     pub has_updates: bool,
     /// A named graph that keeps facts which the last update seems to delete.
@@ -71,7 +71,7 @@ pub(super) struct Writer {
 }
 
 /// The steps that a new plan would repeat.
-pub(super) enum Kept {
+pub(super) enum ReplayLog {
     All {
         steps: Vec<KeptStep>,
         bytes: usize,
@@ -81,9 +81,9 @@ pub(super) enum Kept {
     Nothing,
 }
 
-impl Default for Kept {
-    fn default() -> Kept {
-        Kept::All { steps: Vec::new(), bytes: 0, held: None }
+impl Default for ReplayLog {
+    fn default() -> ReplayLog {
+        ReplayLog::All { steps: Vec::new(), bytes: 0, held: None }
     }
 }
 
@@ -148,7 +148,7 @@ impl Transaction {
         }
 
         let Planner { source, limits, _admitted } = self.planner(at, writer, origin).await?;
-        let preparing = progress.draft.clone().step(Step::PrepareToRead, &source, limits.clone(), &writes.env);
+        let preparing = progress.draft.clone().step(DraftInput::PrepareToRead, &source, limits.clone(), &writes.env);
         let changes = preparing.await.map_err(refusal)?.unwritten().expect("the draft is ready");
         drop(_admitted);
         let checked =
@@ -214,7 +214,7 @@ impl Transaction {
             let rights = &limits.rights.clone();
             let draft = std::mem::take(&mut progress.draft);
             let views = &updates.in_view(request, exposure, &source);
-            let step = Step::Update(&update, Some(views));
+            let step = DraftInput::Update(&update, Some(views));
             progress.draft = draft.step(step, &source, limits, &updates.env).await.map_err(refusal)?;
 
             progress.unusable = unusable.as_ref().and_then(UnusableValues::notice);
@@ -247,7 +247,7 @@ impl Transaction {
 
         let Planner { source, limits, _admitted } = self.planner(at, writer, origin).await?;
         let draft = std::mem::take(&mut progress.draft);
-        let planning = draft.step(Step::Edits(edits), &source, limits.clone(), &self.database.updates.env);
+        let planning = draft.step(DraftInput::Edits(edits), &source, limits.clone(), &self.database.updates.env);
         progress.draft = planning.await.map_err(refusal)?;
         drop(_admitted);
 
@@ -262,7 +262,7 @@ impl Transaction {
     /// Empties the draft into the log. Its read set stays.
     async fn send_ahead(&self, progress: &mut Progress, at: Version, origin: &Origin) -> Result<(), CallError> {
         let (mut large, _held) = progress.draft.take_large();
-        progress.kept = Kept::Nothing;
+        progress.kept = ReplayLog::Nothing;
 
         let Ahead { facts, mut clears } = progress.ahead.take().unwrap_or_default();
         clears.append(&mut large.planned.clears);
@@ -329,13 +329,13 @@ impl Progress {
     }
 }
 
-impl Kept {
+impl ReplayLog {
     fn add(
         &mut self,
         step: KeptStep,
         memory: impl FnOnce() -> Result<Arc<Memory>, CallError>,
     ) -> Result<(), CallError> {
-        let Kept::All { steps, bytes, held } = self else { return Ok(()) };
+        let ReplayLog::All { steps, bytes, held } = self else { return Ok(()) };
         let content_bytes = match &step.content {
             Content::Update(sparql) => sparql.len(),
             Content::Edits(list) => list.len(),
@@ -351,7 +351,7 @@ impl Kept {
         if *bytes <= KEPT_BYTES_MAX && held.resize(*bytes).is_ok() {
             steps.push(step);
         } else {
-            *self = Kept::Nothing;
+            *self = ReplayLog::Nothing;
         }
         Ok(())
     }

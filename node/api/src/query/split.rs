@@ -2,7 +2,6 @@
 //!
 //! [`beam_wire::message::split`] has the steps. Each range is a question of its own, which is hedged and asked again like any other.
 
-use beam_wire::internal::PeerInternals;
 use super::whole::{Whole, runs_whole_queries};
 use crate::source::Sources;
 use beam_fanout::{Tally, is_final};

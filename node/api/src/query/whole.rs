@@ -3,7 +3,6 @@
 //! The first page is hedged like a look-up. If a later one fails, the query starts again on any replica, and what was already
 //! returned is [skipped](super::resume). A view may also answer that the query is better [split](super::split).
 
-use beam_wire::internal::PeerInternals;
 use super::FORWARDED_BYTES_MAX;
 use super::resume::Returned;
 use super::split::{offer_in, runs_ranges};

@@ -52,13 +52,13 @@ pub(crate) struct Space {
     directory: Directory,
     datacenter: Name,
     ledger: Arc<Ledger>,
-    known: Watched<Known>,
+    known: Watched<SpaceState>,
     /// An insert waits for a newer report.
     wanted: Notify,
 }
 
 #[derive(Default)]
-struct Known {
+struct SpaceState {
     /// When the nodes were asked.
     asked: Option<Instant>,
     reports: BTreeMap<Name, Report>,
@@ -66,7 +66,7 @@ struct Known {
     accounts: Accounts,
 }
 
-impl Known {
+impl SpaceState {
     /// What the view reports that has applied the most.
     fn uncommitted(&self) -> &[Uncommitted] {
         let views = self.reports.values().flat_map(|report| &report.reply.instances);
@@ -122,7 +122,7 @@ impl Space {
 
     /// Whether the disk of a log node is so full that the log should retain no more than it must.
     pub fn is_log_short(&self) -> bool {
-        self.known.read(Known::is_log_short)
+        self.known.read(SpaceState::is_log_short)
     }
 
     /// Waits until [`Space::is_log_short`].
@@ -144,7 +144,7 @@ impl Space {
                 let log_nodes = self.directory.nodes_everywhere(Role::Log).len();
                 let mut accounts = std::mem::take(&mut known.accounts);
                 accounts.retain(known.uncommitted(), asked);
-                *known = Known { asked: Some(asked), limits: Limits::of(&reports, log_nodes), reports, accounts };
+                *known = SpaceState { asked: Some(asked), limits: Limits::of(&reports, log_nodes), reports, accounts };
             });
 
             self.env.sleep(ASK_AGAIN_AFTER).await;

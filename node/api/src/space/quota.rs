@@ -30,12 +30,12 @@ pub(crate) struct Quota {
     sources: Arc<Sources>,
     versions: Arc<Versions>,
     ledger: Arc<Ledger>,
-    known: Mutex<Option<Known>>,
+    known: Mutex<Option<CachedUsage>>,
     reading: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Clone, Copy)]
-struct Known {
+struct CachedUsage {
     read: Instant,
     /// The settings have changed since.
     is_outdated: bool,
@@ -70,7 +70,7 @@ impl Quota {
 
         loop {
             let known = *self.known();
-            let Some(Known { read, usage: Some(usage), .. }) = known else { return Ok(self.ledger.admit(bytes)) };
+            let Some(CachedUsage { read, usage: Some(usage), .. }) = known else { return Ok(self.ledger.admit(bytes)) };
             let on_their_way = self.ledger.admitted_bytes() - usage.counted_bytes;
             if usage.used_bytes + on_their_way < usage.quota_bytes {
                 return Ok(self.ledger.admit(bytes));
@@ -90,7 +90,7 @@ impl Quota {
         self.known().iter_mut().for_each(|known| known.is_outdated = true);
     }
 
-    fn known(&self) -> MutexGuard<'_, Option<Known>> {
+    fn known(&self) -> MutexGuard<'_, Option<CachedUsage>> {
         self.known.lock().expect("no holder panics")
     }
 
@@ -132,7 +132,7 @@ impl Quota {
                 None
             }
         };
-        *self.known() = Some(Known { read, is_outdated: false, usage });
+        *self.known() = Some(CachedUsage { read, is_outdated: false, usage });
     }
 
     async fn usage(&self, deadline: Instant) -> Result<Option<Usage>, CallError> {

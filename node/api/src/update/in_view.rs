@@ -1,6 +1,5 @@
 //! Lets a view that holds everything run the WHERE of an update, as it runs a [whole query](crate::query).
 
-use beam_wire::internal::PeerInternals;
 use super::Updates;
 use beam_engine::{Event, Limits, QueryError, WholeViews};
 use beam_fanout::Tally;

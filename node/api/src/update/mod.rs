@@ -24,7 +24,7 @@ use crate::settings::Settings;
 use crate::source::Sources;
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
-use crate::write::{AwaitVerdict, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes, Written};
+use crate::write::{AwaitVerdict, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes, CommittedWrite};
 use beam_engine::{ChangedFacts, Large, Limits, Text, Update, Web};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_quarantine::{in_database, update_text};
@@ -270,7 +270,7 @@ impl Updating<'_> {
     }
 
     /// How many facts the update has changed; none if that is unknown.
-    async fn effect(&self, written: &Written) -> Option<Effect> {
+    async fn effect(&self, written: &CommittedWrite) -> Option<Effect> {
         if written.plans == 0 {
             return Some(Effect { inserted: 0, deleted: 0, exact: true });
         }

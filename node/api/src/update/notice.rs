@@ -5,7 +5,7 @@
 //! its commit, at the version before it, which needs no further round trip to the leader. All other updates ask for the latest version.
 
 use super::Updates;
-use crate::write::Written;
+use crate::write::CommittedWrite;
 use beam_engine::{Changes, ChangesSoFar, Rights, Update};
 use beam_wire::message::request::UpdateOptions;
 use beam_wire::{CallError, LogIndex, Term, Version};
@@ -89,7 +89,7 @@ impl Updates {
         notice: Notice,
         update: &Update,
         options: &UpdateOptions,
-        written: &Written,
+        written: &CommittedWrite,
         deadline: Instant,
     ) -> Option<Term> {
         let (changes, rights) = match notice {

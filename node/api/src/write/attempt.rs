@@ -4,7 +4,7 @@ use beam_wire::internal::ReceiptInternals;
 use super::SettingsWrite;
 use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::decide::{Attempts, Sent};
-use super::shapes::{Known, linked_shapes_denied};
+use super::shapes::{ShapesSnapshot, linked_shapes_denied};
 use super::validate::Validation;
 use super::{Order, PlannedWrite, Privilege, Writes};
 use crate::admit::Turn;
@@ -41,7 +41,7 @@ pub(super) struct Underway<'a> {
     /// How long the last entry took to be appended and judged.
     pub append_time: Duration,
     /// The shapes in force.
-    known: Known,
+    known: ShapesSnapshot,
     /// The version of the write's last entry. The stages read no older one.
     last_entry: Version,
     /// False once the clears have proved too large or too slow to be expanded.
@@ -181,7 +181,8 @@ impl<'a> Underway<'a> {
         self.send(Sent::Probe, Command::Transact(probe).encode(), DependsOn::Views).await
     }
 
-    /// Lets other writers pause, and probes. If the mark is fenced off, another one has had the same effect.
+    /// Appends an empty priority entry, at which other writers pause, and then checks whether this write's reads still hold.
+    /// If views reject that entry, another writer's priority entry has already caused the pause.
     pub async fn go_first(&mut self) -> Result<Ended, CallError> {
         let Writes { env, shapes, .. } = self.writes;
         let Version { epoch, index } = self.last_entry;
@@ -191,8 +192,8 @@ impl<'a> Underway<'a> {
         let id = TransactionId::new(index, env.random_u128());
         let empty = Command::Transact(Builder::new().build(epoch, id, index, Vec::new())).encode();
         let body = self.stamped(Fence { checked_at: index, is_marked: true }, empty);
-        let mark = Outgoing { epoch, id, body, depends_on: DependsOn::Views, growth: Growth::None };
-        self.writes.append(mark, AwaitVerdict::Always, self.order.deadline).await?;
+        let priority_entry = Outgoing { epoch, id, body, depends_on: DependsOn::Views, growth: Growth::None };
+        self.writes.append(priority_entry, AwaitVerdict::Always, self.order.deadline).await?;
         self.probe().await
     }
 
@@ -203,8 +204,8 @@ impl<'a> Underway<'a> {
         Ok(())
     }
 
-    /// The same for an entry that a mark has fenced off.
-    pub async fn resume_after_mark(&mut self) -> Result<(), CallError> {
+    /// Goes on from an entry that a marked transaction has fenced off.
+    pub async fn resume_after_fence(&mut self) -> Result<(), CallError> {
         self.write.reads.index = self.last_entry.index;
         self.has_stamps = true;
         self.known = self.writes.after_fence(&self.known, self.last_entry, self.order.deadline).await?;

@@ -8,7 +8,7 @@
 //! committed already, and for one whose own reads are outdated.
 //!
 //! Two remedies keep steady writers from starving a write. A clear gives up its expansion, and then reads nothing. A
-//! write that must read much asks to *go first*: it commits an empty marked entry, at which others pause for a moment.
+//! write that must read much asks to *go first*: it commits an empty *priority entry*, a marked transaction, at which others pause for a moment.
 
 use beam_wire::command::{Rejection, Verdict};
 
@@ -65,7 +65,7 @@ pub(super) enum Next {
     GoFirst,
     /// Only the probe's fence stood against it: run the stages at its version.
     Resume,
-    /// As `Resume`, after the write itself has met a mark. That may be another write's request to go first.
+    /// As `Resume`, after the write itself was fenced off, perhaps by another write's priority entry.
     Yield,
 }
 
@@ -74,7 +74,7 @@ pub(super) enum Next {
 pub(super) struct Attempts {
     /// The route has read something.
     has_reads: bool,
-    /// The command format has fences, without which there are neither probes nor marks.
+    /// The command format has fences, without which there are neither probes nor priority entries.
     has_fences: bool,
     may_replan: bool,
     conflicts: u32,

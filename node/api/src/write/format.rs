@@ -28,14 +28,14 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 pub(crate) struct FormatInForce {
     env: Env,
     views: RemoteViews,
-    known: Mutex<Option<Known>>,
+    known: Mutex<Option<EpochFormat>>,
     /// When [`FormatInForce::conflicts`] has last asked in the background.
     asked_for_conflicts: Mutex<Option<Instant>>,
 }
 
 /// Within an epoch, the format only rises. A recovery may take it back.
 #[derive(Clone, Copy)]
-struct Known {
+struct EpochFormat {
     epoch: Epoch,
     /// None if no view has answered.
     format: Option<u16>,
@@ -159,7 +159,7 @@ impl FormatInForce {
             format = answer;
         }
         let format = format.max(self.known_of(epoch).and_then(|known| known.format));
-        *self.known() = Some(Known { epoch, format, since: self.env.now() });
+        *self.known() = Some(EpochFormat { epoch, format, since: self.env.now() });
         format
     }
 
@@ -170,11 +170,11 @@ impl FormatInForce {
         self.views.call(view, Asking::Verdict, ViewRules, deadline).next().await?.ok()?.format
     }
 
-    fn known_of(&self, epoch: Epoch) -> Option<Known> {
+    fn known_of(&self, epoch: Epoch) -> Option<EpochFormat> {
         self.known().filter(|known| known.epoch == epoch)
     }
 
-    fn known(&self) -> MutexGuard<'_, Option<Known>> {
+    fn known(&self) -> MutexGuard<'_, Option<EpochFormat>> {
         self.known.lock().expect("no holder panics")
     }
 }

@@ -49,7 +49,7 @@ pub(crate) struct Order<'a> {
 }
 
 /// A write that has succeeded.
-pub(crate) struct Written {
+pub(crate) struct CommittedWrite {
     /// The version at which it took effect, or at which there was nothing to write.
     pub version: Version,
     /// None unless a view was asked.
@@ -73,7 +73,7 @@ struct Run<'a> {
 
 impl Writes {
     /// Commits what a route plans.
-    pub(crate) async fn commit(&self, route: &mut dyn Route, order: Order<'_>) -> Result<Written, CallError> {
+    pub(crate) async fn commit(&self, route: &mut dyn Route, order: Order<'_>) -> Result<CommittedWrite, CallError> {
         self.versions.hold_back(order.deadline).await?;
 
         let mut run = Run {
@@ -163,7 +163,7 @@ impl Run<'_> {
             Next::Probe => return Box::pin(underway.probe()).await,
             Next::GoFirst => return Box::pin(underway.go_first()).await,
             Next::Resume => Box::pin(underway.resume()).await?,
-            Next::Yield => Box::pin(underway.resume_after_mark()).await?,
+            Next::Yield => Box::pin(underway.resume_after_fence()).await?,
             Next::Replan | Next::Retry => {}
             Next::Finish => unreachable!("the loop has ended"),
         }
@@ -172,13 +172,13 @@ impl Run<'_> {
     }
 
     /// The event to decide on, if there is one, and the outcome of the write if nothing follows.
-    fn interpret(&self, ended: Result<Ended, CallError>) -> (Option<Event>, Result<Written, CallError>) {
+    fn interpret(&self, ended: Result<Ended, CallError>) -> (Option<Event>, Result<CommittedWrite, CallError>) {
         let plans = self.plans;
         match ended {
-            Ok(Ended::Nothing(version)) => (None, Ok(Written { version, verdict: None, plans: 0 })),
-            Ok(Ended::Certain(version)) => (None, Ok(Written { version, verdict: None, plans })),
+            Ok(Ended::Nothing(version)) => (None, Ok(CommittedWrite { version, verdict: None, plans: 0 })),
+            Ok(Ended::Certain(version)) => (None, Ok(CommittedWrite { version, verdict: None, plans })),
             Ok(Ended::Judged(sent, at, verdict)) => {
-                let written = judge(at, verdict).map(|version| Written { version, verdict: Some(verdict), plans });
+                let written = judge(at, verdict).map(|version| CommittedWrite { version, verdict: Some(verdict), plans });
                 (Some(Event::Judged(sent, verdict)), written)
             }
             Ok(Ended::Refused(error)) => (Some(Event::Refused), Err(error)),
@@ -195,13 +195,13 @@ impl Run<'_> {
     }
 
     /// The commit of an earlier request with the same id, which may have taken the room that this one lacks.
-    async fn committed_before(&mut self) -> Option<Written> {
+    async fn committed_before(&mut self) -> Option<CommittedWrite> {
         let (id, name) = (self.underway.as_ref()?.id(), &self.writes.sources.database.name);
         let searched = self.writes.committed(id, name, reason_by(self.writes.env.now(), self.order.deadline)).await;
         let found =
             searched.inspect_err(|error| tracing::debug!("a refused write was not searched for: {error}")).ok()?;
         let version = Version { index: found.committed?, ..found.at };
-        Some(Written { version, verdict: Some(Verdict::Duplicate { of: version.index }), plans: self.plans })
+        Some(CommittedWrite { version, verdict: Some(Verdict::Duplicate { of: version.index }), plans: self.plans })
     }
 
     fn out_of_time(&self) -> CallError {

@@ -5,7 +5,7 @@
 //!
 //! Without shapes, a write reads nothing, and may be acknowledged before its verdict. That is safe because the log answers each append
 //! with the newest entry that is marked as a change of shapes. Only if this node knows nothing of that entry does it wait for the verdict.
-//! The drop of a database is marked, too. A mark in another database costs one such wait, and never rejects a write.
+//! The drop of a database is marked, too. A marked transaction in another database costs one such wait, and never rejects a write.
 
 use super::verdict::wrong_epoch;
 use super::{PlannedWrite, Writes};
@@ -31,14 +31,14 @@ pub(crate) struct ShapesInForce {
 #[derive(Default)]
 struct State {
     log: Option<LogIdentity>,
-    known: Option<Known>,
+    known: Option<ShapesSnapshot>,
     /// When a write of this node last got past the fence.
     passed: Option<Instant>,
     yields_until: Option<Instant>,
 }
 
 #[derive(Clone)]
-pub(super) struct Known {
+pub(super) struct ShapesSnapshot {
     /// The version that was read. At index 0, nothing was.
     pub at: Version,
     /// No marked transaction was committed after it and up to this index.
@@ -48,12 +48,12 @@ pub(super) struct Known {
     pub shapes: Result<Arc<ScopedShapes>, QueryError>,
 }
 
-impl Known {
+impl ShapesSnapshot {
     pub(super) fn allows_all(&self) -> bool {
         self.shapes.as_ref().is_ok_and(|shapes| shapes.is_empty())
     }
 
-    pub(super) fn has_facts_of(&self, other: &Known) -> bool {
+    pub(super) fn has_facts_of(&self, other: &ShapesSnapshot) -> bool {
         Arc::ptr_eq(&self.facts, &other.facts) || self.facts == other.facts
     }
 
@@ -82,18 +82,18 @@ impl ShapesInForce {
     }
 
     /// An epoch is taken to have no shapes until they are read.
-    fn known(&self, epoch: Epoch) -> Known {
+    fn known(&self, epoch: Epoch) -> ShapesSnapshot {
         let mut state = self.state();
         let at = Version { epoch, index: LogIndex(0) };
         state.known.take_if(|known| known.at.epoch != epoch);
         state
             .known
-            .get_or_insert_with(|| Known { at, through: at.index, facts: [].into(), shapes: Ok(Arc::default()) })
+            .get_or_insert_with(|| ShapesSnapshot { at, through: at.index, facts: [].into(), shapes: Ok(Arc::default()) })
             .clone()
     }
 
     /// A transaction that was checked with some shapes has got past the fence.
-    pub(super) fn passed(&self, checked: &Known, at: Version, now: Instant) {
+    pub(super) fn passed(&self, checked: &ShapesSnapshot, at: Version, now: Instant) {
         let mut state = self.state();
         state.passed = Some(now);
         if let Some(known) = state.known.as_mut().filter(|known| known.at == checked.at) {
@@ -113,7 +113,7 @@ impl ShapesInForce {
 
 impl Writes {
     /// The shapes that this node takes to be in force for a write, and whether the write may have a stamp.
-    pub(super) async fn shapes_for(&self, write: &PlannedWrite, deadline: Instant) -> Result<(Known, bool), CallError> {
+    pub(super) async fn shapes_for(&self, write: &PlannedWrite, deadline: Instant) -> Result<(ShapesSnapshot, bool), CallError> {
         if self.format.has_stamps(write.epoch).await == Some(true)
             && let Some(log) = self.versions.identity().await
         {
@@ -123,7 +123,7 @@ impl Writes {
         let is_read = known.at.index > LogIndex(0);
         let has_stamps = is_read || self.has_stamps(write).await?;
 
-        // Views that a recovery has started over have forgotten the last mark.
+        // Views that a recovery has started over have forgotten the last marked transaction.
         if has_stamps && !is_read && write.epoch > Epoch(1) {
             let at = Box::pin(self.newest_in(write.epoch, deadline)).await?;
             return Ok((Box::pin(self.read_shapes(at, deadline)).await?, has_stamps));
@@ -179,8 +179,8 @@ impl Writes {
         if at.epoch == epoch { Ok(at) } else { Err(wrong_epoch(epoch, at)) }
     }
 
-    /// The shapes at an entry that was fenced off. If they are the same, the mark was that of a write that asks to go first.
-    pub(super) async fn after_fence(&self, old: &Known, at: Version, deadline: Instant) -> Result<Known, CallError> {
+    /// The shapes at an entry that was fenced off. If they are the same, a priority entry has fenced it off.
+    pub(super) async fn after_fence(&self, old: &ShapesSnapshot, at: Version, deadline: Instant) -> Result<ShapesSnapshot, CallError> {
         // What is ahead of the log was read in a database that another has replaced.
         self.shapes.state().known.take_if(|known| known.at == old.at && old.at >= at);
         let new = self.read_shapes(at, deadline).await?;
@@ -199,7 +199,7 @@ impl Writes {
         }
     }
 
-    pub(super) async fn read_shapes(&self, at: Version, deadline: Instant) -> Result<Known, CallError> {
+    pub(super) async fn read_shapes(&self, at: Version, deadline: Instant) -> Result<ShapesSnapshot, CallError> {
         let new = self.shapes_after(&Write::clearing(&[], &self.sources.limits), at, deadline).await?;
         let known = &mut self.shapes.state().known;
         if known.as_ref().is_none_or(|known| known.at < at) {
@@ -209,7 +209,7 @@ impl Writes {
     }
 
     /// The shapes of a version with a write laid over it.
-    pub(super) async fn shapes_after(&self, write: &Write, at: Version, deadline: Instant) -> Result<Known, CallError> {
+    pub(super) async fn shapes_after(&self, write: &Write, at: Version, deadline: Instant) -> Result<ShapesSnapshot, CallError> {
         let source = &self.sources.at(at, deadline);
         let old = self.shapes.known(at.epoch);
         let (facts, shapes) = match write.shape_facts(source).await {
@@ -223,7 +223,7 @@ impl Writes {
             Err(error @ (QueryError::Source(_) | QueryError::Deadline | QueryError::Evaluation(_))) => {
                 Err(error.into())
             }
-            shapes => Ok(Known { at, through: at.index, facts, shapes }),
+            shapes => Ok(ShapesSnapshot { at, through: at.index, facts, shapes }),
         }
     }
 

@@ -3,7 +3,7 @@
 //! A write that conflicts with all others anyway, or that goes first, validates only what has changed since its last attempt.
 
 use super::planned::Draft;
-use super::shapes::Known;
+use super::shapes::ShapesSnapshot;
 use super::{PlannedWrite, Writes};
 use crate::version::resolve::reason_by;
 use beam_engine::QueryError;
@@ -23,7 +23,7 @@ pub(super) struct Validation {
     /// All changes of the write as it was planned.
     changes: Option<Box<Write>>,
     /// The version and the shapes with which the write has last conformed.
-    conformed: Option<Known>,
+    conformed: Option<ShapesSnapshot>,
     /// The next validation may read everything, if that makes it quick.
     pub reads_everything: bool,
 }
@@ -55,7 +55,7 @@ impl Validation {
         write: &PlannedWrite,
         draft: &Draft,
         changes: Box<Write>,
-        known: &Known,
+        known: &ShapesSnapshot,
         deadline: Instant,
     ) -> Result<Vec<u64>, CallError> {
         let at = draft.at;
@@ -67,7 +67,7 @@ impl Validation {
         let _admitted = writes.versions.admit_for(at, self.tenant.as_ref(), deadline).await?;
         let after = match write.changes_shapes || changes.has_shape_facts() {
             true => writes.shapes_after(changes, at, deadline).await?,
-            false => Known { at, ..known.clone() },
+            false => ShapesSnapshot { at, ..known.clone() },
         };
         // A client could name the parts in which an earlier attempt has kept the shapes of that time.
         if !write.changes_shapes && !after.has_facts_of(known) {

@@ -5,7 +5,7 @@
 
 use super::catalog::Catalog;
 use super::chunks::{self, CHUNK_BYTES, Stretch};
-use super::names::{ChunkName, Mark};
+use super::names::{ChunkName, EntryHash};
 use super::owner::{Claim, Continuation};
 use super::uploads::Uploads;
 use super::writer::WriterOptions;
@@ -78,7 +78,7 @@ impl Archiver {
         let place = cluster.place(last).await?.unwrap_or(Place::of(Version { epoch, index: last }));
         let (first, before) = match resumed {
             Some(_) if last == end => (last.next(), end_mark),
-            Some(_) => (last.next(), place.proposed.map_or(Mark::UNKNOWN, Mark::of)),
+            Some(_) => (last.next(), place.proposed.map_or(EntryHash::UNKNOWN, EntryHash::of)),
             None => {
                 if let Some(last) = timeline.last() {
                     tracing::warn!(
@@ -88,7 +88,7 @@ impl Archiver {
                 }
                 // A gap keeps a history that may be another one apart.
                 let earliest = if is_doubtful { cluster.first.max(end.next().next()) } else { cluster.first };
-                (beginning(env, source, epoch, earliest).await, Mark::UNKNOWN)
+                (beginning(env, source, epoch, earliest).await, EntryHash::UNKNOWN)
             }
         };
         let reader = match resumed {

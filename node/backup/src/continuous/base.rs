@@ -38,7 +38,7 @@ const LENDERS_MAX: usize = 4;
 
 /// A base that was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Written {
+pub struct StoredBase {
     /// Its name.
     pub name: BaseName,
     /// The size of its parts in the bucket.
@@ -64,7 +64,7 @@ pub struct BaseWriter<'a, V> {
 impl<V: Views> BaseWriter<'_, V> {
     /// Writes a base. `archived` returns once the bucket has the entries up to a version. Views that fail are added to `avoided`, and
     /// come last in the next attempt.
-    pub async fn write<F>(&self, avoided: &mut BTreeSet<Name>, archived: impl FnOnce(Version) -> F) -> Result<Written>
+    pub async fn write<F>(&self, avoided: &mut BTreeSet<Name>, archived: impl FnOnce(Version) -> F) -> Result<StoredBase>
     where
         F: Future<Output = Result<()>>,
     {
@@ -108,7 +108,7 @@ impl<V: Views> BaseWriter<'_, V> {
         let uploaded_bytes = uploaded.iter().map(|(_, bytes)| bytes).sum();
         sizes.extend(uploaded);
         let bytes = manifest.objects().filter_map(|object| sizes.get(&object)).sum();
-        Ok(Written { name, bytes, uploaded_bytes })
+        Ok(StoredBase { name, bytes, uploaded_bytes })
     }
 
     /// The newest base, and then the newest other bases and pins, if they have the bucket's keys. A pin may be that of an interrupted

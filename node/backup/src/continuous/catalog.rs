@@ -24,7 +24,7 @@ pub use find::{Goal, Point};
 pub use load::newest_version;
 pub use timeline::{Run, Span, Timeline};
 
-use super::names::{BaseName, ChunkName, Mark, SignName};
+use super::names::{BaseName, ChunkName, EntryHash, SignName};
 use super::{ContinuousError, Result};
 use crate::bucket::{BucketError, KeyId};
 use beam_wire::message::log::{EpochStart, LogIdentity, shared_up_to};
@@ -86,7 +86,7 @@ pub struct Catalog {
 pub(super) struct Head {
     pub claim: u64,
     pub version: Version,
-    pub mark: Mark,
+    pub mark: EntryHash,
 }
 
 impl Catalog {

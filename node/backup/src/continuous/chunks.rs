@@ -2,7 +2,7 @@
 
 use super::catalog::{Catalog, EpochRecord, Span, Timeline};
 use super::keys::fingerprint;
-use super::names::{ChunkName, Link, Mark, new_id};
+use super::names::{ChunkName, Link, EntryHash, new_id};
 use super::{ContinuousError, Result};
 use crate::bucket::{Bucket, BucketError};
 use beam_wire::command::Stamp;
@@ -52,13 +52,13 @@ pub fn last_proposed(first: LogIndex, entries: &[Entry]) -> Option<Proposed> {
 /// Consecutive entries, and the history that they continue.
 pub(super) struct Stretch {
     pub first: LogIndex,
-    pub before: Mark,
+    pub before: EntryHash,
     pub entries: Vec<Entry>,
 }
 
 impl Stretch {
-    pub fn after(&self) -> Mark {
-        last_proposed(self.first, &self.entries).map_or(self.before, Mark::of)
+    pub fn after(&self) -> EntryHash {
+        last_proposed(self.first, &self.entries).map_or(self.before, EntryHash::of)
     }
 
     /// Removes and returns the first entries.
@@ -139,11 +139,11 @@ pub(super) async fn mark_at(
     log: LogIdentity,
     timeline: &Timeline,
     mut index: LogIndex,
-) -> Result<Mark> {
+) -> Result<EntryHash> {
     while let Some(span) = timeline.span_from(index) {
         let span = Span { last: index, ..span };
         let mark = match span.mark_after() {
-            Mark::UNKNOWN => read_stretch(env, bucket, log, &span).await?.after(),
+            EntryHash::UNKNOWN => read_stretch(env, bucket, log, &span).await?.after(),
             named => named,
         };
         match span.chunk.first.0.checked_sub(1) {
@@ -151,11 +151,11 @@ pub(super) async fn mark_at(
             _ => return Ok(mark),
         }
     }
-    Ok(Mark::UNKNOWN)
+    Ok(EntryHash::UNKNOWN)
 }
 
 /// Fails if a chunk does not continue the entries before it, which end with `mark`.
-pub(super) fn check_link(bucket: &Bucket, mark: Mark, chunk: &ChunkName, before: Mark) -> Result<()> {
+pub(super) fn check_link(bucket: &Bucket, mark: EntryHash, chunk: &ChunkName, before: EntryHash) -> Result<()> {
     if mark.contradicts(before) {
         return Err(bucket.unreadable(&chunk.object(), "continues other entries than the backup has before it").into());
     }
@@ -171,14 +171,14 @@ pub struct ChunkReader {
     /// The first entry that was not fetched yet.
     next: LogIndex,
     /// The history before that entry.
-    mark: Mark,
+    mark: EntryHash,
     fetched: VecDeque<(LogIndex, Vec<Entry>)>,
 }
 
 impl ChunkReader {
     pub fn new(env: &Env, bucket: &Bucket, record: &EpochRecord, timeline: Timeline, from: LogIndex) -> ChunkReader {
         let (env, bucket, record) = (env.clone(), bucket.clone(), record.clone());
-        ChunkReader { env, bucket, record, timeline, next: from, mark: Mark::UNKNOWN, fetched: VecDeque::new() }
+        ChunkReader { env, bucket, record, timeline, next: from, mark: EntryHash::UNKNOWN, fetched: VecDeque::new() }
     }
 
     /// The next entries up to `last`, and the index of the first of them. None once all were returned.

@@ -59,31 +59,31 @@ pub(super) struct Link {
     /// The fingerprint of the keys that encrypt it.
     pub keys: u64,
     /// The history before its first entry.
-    pub before: Mark,
+    pub before: EntryHash,
     /// The history up to its last entry.
-    pub after: Mark,
+    pub after: EntryHash,
 }
 
 /// The hash of the last entry with data up to some index.
 ///
 /// No two entries have the same origin, and logs that share an entry share all earlier ones. So a mark stands for a history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Mark(pub u64);
+pub(super) struct EntryHash(pub u64);
 
-impl Mark {
+impl EntryHash {
     /// The entry is not known, as at the beginning of a backup.
-    pub const UNKNOWN: Mark = Mark(0);
+    pub const UNKNOWN: EntryHash = EntryHash(0);
 
-    pub fn of(Proposed { index, boot, sequence }: Proposed) -> Mark {
-        Mark(short_hash([index.0, boot, sequence].map(u64::to_le_bytes).as_flattened()).max(1))
+    pub fn of(Proposed { index, boot, sequence }: Proposed) -> EntryHash {
+        EntryHash(short_hash([index.0, boot, sequence].map(u64::to_le_bytes).as_flattened()).max(1))
     }
 
     pub fn is_known(self) -> bool {
-        self != Mark::UNKNOWN
+        self != EntryHash::UNKNOWN
     }
 
     /// Whether two marks of one index prove that their histories differ.
-    pub fn contradicts(self, other: Mark) -> bool {
+    pub fn contradicts(self, other: EntryHash) -> bool {
         self.is_known() && other.is_known() && self != other
     }
 }
@@ -93,7 +93,7 @@ impl ChunkName {
         let ([epoch, last, first, time, id], link) = match numbers(name, LOG) {
             Some([epoch, last, first, time, id, earliest, claim, keys, before, after]) => {
                 let link =
-                    Link { earliest: Timestamp(earliest), claim, keys, before: Mark(before), after: Mark(after) };
+                    Link { earliest: Timestamp(earliest), claim, keys, before: EntryHash(before), after: EntryHash(after) };
                 ([epoch, last, first, time, id], Some(link))
             }
             None => (numbers(name, LOG)?, None),
@@ -120,12 +120,12 @@ impl ChunkName {
         self.link.map_or(0, |link| link.claim)
     }
 
-    pub(super) fn mark_before(&self) -> Mark {
-        self.link.map_or(Mark::UNKNOWN, |link| link.before)
+    pub(super) fn mark_before(&self) -> EntryHash {
+        self.link.map_or(EntryHash::UNKNOWN, |link| link.before)
     }
 
-    pub(super) fn mark_after(&self) -> Mark {
-        self.link.map_or(Mark::UNKNOWN, |link| link.after)
+    pub(super) fn mark_after(&self) -> EntryHash {
+        self.link.map_or(EntryHash::UNKNOWN, |link| link.after)
     }
 
     /// The oldest time that its name shows.
@@ -150,7 +150,7 @@ pub(super) struct SignName {
     /// Counts the signs of the claim.
     pub number: u64,
     pub version: Version,
-    pub mark: Mark,
+    pub mark: EntryHash,
     /// The writer that answers higher claims; 0 if none follows the log.
     pub writer: u64,
     /// A time at which the log ended at `version`, or 0.
@@ -161,7 +161,7 @@ impl SignName {
     pub fn parse(name: &str) -> Option<SignName> {
         let [claim, number, epoch, index, mark, writer, time] = numbers(name, OWNER)?;
         let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-        let sign = SignName { claim, number, version, mark: Mark(mark), writer, complete_at: Timestamp(time) };
+        let sign = SignName { claim, number, version, mark: EntryHash(mark), writer, complete_at: Timestamp(time) };
         (index < u64::MAX && sign.object() == name).then_some(sign)
     }
 

@@ -27,7 +27,7 @@ pub async fn read_backups(env: &Env, survey: &Survey, plan: &Plan, buckets: &[Bu
     if is_planted(Bug::RecoveryIgnoresBackup) {
         return Vec::new();
     }
-    let Some(kept) = Kept::by(plan, survey) else { return Vec::new() };
+    let Some(kept) = RecoveredLog::by(plan, survey) else { return Vec::new() };
 
     let states = join_all(buckets.iter().map(|bucket| read(env, bucket, &kept))).await;
     let copy = |(bucket, state): (&Bucket, Result<BackupState>)| BackupCopy {
@@ -119,7 +119,7 @@ impl BackupState {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct RecoveryRefused(pub BackupCopy);
 
-async fn read(env: &Env, bucket: &Bucket, kept: &Kept) -> Result<BackupState> {
+async fn read(env: &Env, bucket: &Bucket, kept: &RecoveredLog) -> Result<BackupState> {
     let Some(newest) = newest_version(env, bucket).await? else {
         return Ok(BackupState::Unreadable { why: "it is empty, or does not exist".into() });
     };
@@ -148,7 +148,7 @@ async fn read(env: &Env, bucket: &Bucket, kept: &Kept) -> Result<BackupState> {
 }
 
 /// The history that a recovery continues.
-struct Kept {
+struct RecoveredLog {
     log: Option<LogIdentity>,
     /// The start of each epoch but the first, up to that of `last`.
     epochs: Vec<EpochStart>,
@@ -157,18 +157,18 @@ struct Kept {
     committed: LogIndex,
 }
 
-impl Kept {
+impl RecoveredLog {
     /// Returns none if the plan begins no epoch.
-    fn by(plan: &Plan, survey: &Survey) -> Option<Kept> {
+    fn by(plan: &Plan, survey: &Survey) -> Option<RecoveredLog> {
         let order = plan.orders.first()?;
         if let RecoverPart::Found { base, epochs, log } = &order.part {
-            return Some(Kept { log: *log, epochs: epochs.clone(), last: base.version, committed: base.version.index });
+            return Some(RecoveredLog { log: *log, epochs: epochs.clone(), last: base.version, committed: base.version.index });
         }
 
         let Source::Log { last, committed, .. } = plan.source else { return None };
         let (_, founder) = survey.nodes.iter().find(|(node, _)| *node == plan.founder)?;
         let founder = founder.as_ref().ok()?;
-        Some(Kept {
+        Some(RecoveredLog {
             log: founder.proof.as_ref().and_then(|proof| proof.lineage).map(|lineage| lineage.log),
             epochs: founder.reply.status.epochs.clone(),
             last: Version { epoch: order.seen.epoch?, index: last },
@@ -208,7 +208,7 @@ mod tests {
         let last = version(9, 72);
         let committed = LogIndex(70);
         let epochs = vec![EpochStart { epoch: Epoch(9), kept: LogIndex(50) }];
-        let kept = Kept { log: None, epochs, last, committed };
+        let kept = RecoveredLog { log: None, epochs, last, committed };
 
         for newest in [version(1, 50), version(9, 70)] {
             assert_eq!(kept.compare(newest), Covered { newest });

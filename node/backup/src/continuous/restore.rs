@@ -18,11 +18,11 @@ use super::pins::Pin;
 use super::{ContinuousError, Result};
 use crate::bucket::{Bucket, BucketError};
 use crate::restore::identity::new_epoch_after;
-use crate::restore::{Relation, Restored, Target};
+use crate::restore::{Relation, Restored, NewLog};
 use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;
-use beam_remote::copy::target::{Target as _, wait_for_room};
+use beam_remote::copy::target::{NewLog as _, wait_for_room};
 use beam_store::{CutOrder, Download, HeldRanges, Image, OpenError, Reserve, StorageError, Store, StoreOptions};
 use beam_view::restore::copy_checkpoint;
 use beam_view::{StoreTarget, ViewError, ViewOptions};
@@ -46,10 +46,10 @@ pub async fn restore_log(
     bucket: &Bucket,
     catalog: &Catalog,
     point: &Point,
-    target: Target,
+    target: NewLog,
     relation: Relation,
 ) -> Result<Restored> {
-    let Target { disk, options, node, body } = target;
+    let NewLog { disk, options, node, body } = target;
     let (first, kept) = (point.base.after.next(), point.index);
     let epoch = new_epoch_after(env, catalog.epochs.keys().copied().fold(point.record.epoch(), Ord::max));
     let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };

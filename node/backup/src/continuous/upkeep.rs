@@ -5,7 +5,7 @@ use super::combine::combine;
 use super::due::{Due, Inspection, is_from_future};
 use super::names::BaseName;
 use super::progress::{Progress, Work};
-use super::writer::{Line, Writer, Written};
+use super::writer::{Line, Writer, StoredBase};
 use super::{CLOCK_SKEW_MAX, ContinuousError, Result, drill, now};
 use beam_remote::view::Views;
 use beam_wire::message::backup::DrillReport;
@@ -221,7 +221,7 @@ impl<'a, V: Views> Upkeep<'a, V> {
         let damaged_before = self.failure.as_ref().map(|failure| failure.time);
         let written = self.writer.base_writer(line, run, damaged_before).write(&mut self.avoided, archived).await?;
 
-        let Written { name, bytes, uploaded_bytes } = written;
+        let StoredBase { name, bytes, uploaded_bytes } = written;
         tracing::info!("wrote a base of version {}: {bytes} bytes, of which {uploaded_bytes} are new", name.version);
         self.writer.renew_entries(due, line, run, &written).await
     }

@@ -1,7 +1,7 @@
 //! Keeps a catalog up to date for a standby, with one request for each poll while nothing changes.
 
 use super::catalog::{Catalog, Run, Span, list_bases};
-use super::names::{BASES, EPOCHS, Mark, epoch_of};
+use super::names::{BASES, EPOCHS, EntryHash, epoch_of};
 use super::{ContinuousError, Result, chunks};
 use crate::bucket::Bucket;
 use beam_wire::env::Env;
@@ -35,7 +35,7 @@ pub struct Watch {
     /// The polls with new entries since the bucket was listed whole.
     changes: u32,
     /// The newest entry that a poll has found, and that a standby may have served.
-    seen: Option<(Version, Mark)>,
+    seen: Option<(Version, EntryHash)>,
 }
 
 impl Watch {

@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
-pub use super::base::Written;
+pub use super::base::StoredBase;
 pub use super::uploads::Uploads;
 
 /// The pause after a failure. It stays short, because writes wait for the backup, and claims for their answer.
@@ -80,7 +80,7 @@ pub struct Updated {
     /// Their size in the bucket.
     pub bytes: u64,
     /// The base, if one was due.
-    pub base: Option<Written>,
+    pub base: Option<StoredBase>,
 }
 
 /// Adds the committed entries, and a base if one is due. The cluster does not learn of the backup.
@@ -273,7 +273,7 @@ impl<V: Views> Writer<'_, V> {
     }
 
     /// Uploads the entries again that a renewed base needs. In an idle database, they are as old as its parts were.
-    pub async fn renew_entries(&self, due: Due, line: &Line, run: &Run, base: &Written) -> Result<()> {
+    pub async fn renew_entries(&self, due: Due, line: &Line, run: &Run, base: &StoredBase) -> Result<()> {
         if due != Due::Reupload {
             return Ok(());
         }

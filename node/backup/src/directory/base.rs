@@ -1,6 +1,6 @@
 //! The base of a database backup: all facts and terms at one version, the catalog, and the verdict state, in files.
 //!
-//! It is copied by the same code as a new replica ([`Target`]), for all ranges. Live facts and terms are segments,
+//! It is copied by the same code as a new replica ([`CopyDestination`]), for all ranges. Live facts and terms are segments,
 //! other pieces compressed postcard. The manifest has the hash of each,
 //! and the progress of the copy. Facts are stored once, by subject; other orders and partitionings are derived from them.
 //! After an interrupted copy, a piece may exist twice.
@@ -10,7 +10,7 @@ use super::manifest::{ManifestError, at, read_sealed, write_sealed};
 use super::segment;
 use beam_disk::private;
 use beam_remote::copy::progress::Unfinished;
-use beam_remote::copy::target::{FactVersion, Target};
+use beam_remote::copy::target::{FactVersion, CopyDestination};
 use beam_view::verdicts::checkpoint::version_among;
 use beam_view::verdicts::evict::first_evicted_among;
 use beam_wire::database::{Catalog, DatabaseId};
@@ -260,7 +260,7 @@ fn number_of(file: &str) -> Option<u64> {
     file.strip_suffix(PACKED).or(file.strip_suffix(SEGMENT))?.strip_prefix(PREFIX)?.parse().ok()
 }
 
-impl Target for Base {
+impl CopyDestination for Base {
     type Error = ManifestError;
 
     fn unfinished_copy(&self) -> Result<Option<Unfinished>, ManifestError> {

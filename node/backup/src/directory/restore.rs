@@ -3,7 +3,7 @@
 use crate::restore::consent::{Extent, is_write};
 use crate::restore::identity::descends_from;
 use crate::restore::source::other_log;
-use crate::restore::{Consent, Progress, Relation, Restored, RunningLog, Target};
+use crate::restore::{Consent, Progress, Relation, Restored, RunningLog, NewLog};
 use crate::directory::RestoreError;
 use crate::directory::restore_log::write_log;
 use crate::directory::base::BaseManifest;
@@ -110,7 +110,7 @@ impl DirectoryBackup {
         &self,
         env: &Env,
         to: LogIndex,
-        target: Target,
+        target: NewLog,
         relation: Relation,
         progress: &Progress,
     ) -> Result<Restored> {

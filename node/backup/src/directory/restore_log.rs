@@ -3,7 +3,7 @@
 use super::manifest::{Manifest, ManifestError};
 use super::{chunk, place};
 use crate::restore::identity::new_epoch_after;
-use crate::restore::{Relation, Restored, Target};
+use crate::restore::{Relation, Restored, NewLog};
 use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;
@@ -68,7 +68,7 @@ pub async fn restore(
     env: &Env,
     directory: &Path,
     to: Option<LogIndex>,
-    target: Target,
+    target: NewLog,
     report: impl FnMut(LogIndex),
 ) -> Result<Restored, RestoreError> {
     if let Some(file) = target.disk.list().map_err(StoreError::from)?.first() {
@@ -81,11 +81,11 @@ pub(super) async fn write_log(
     env: &Env,
     directory: &Path,
     to: Option<LogIndex>,
-    target: Target,
+    target: NewLog,
     relation: Relation,
     mut report: impl FnMut(LogIndex),
 ) -> Result<Restored, RestoreError> {
-    let Target { disk, options, node, body } = target;
+    let NewLog { disk, options, node, body } = target;
     let manifest = Manifest::load(directory)?.ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
     if manifest.cluster != options.cluster {
         return Err(RestoreError::OtherCluster { found: manifest.cluster, wanted: options.cluster });

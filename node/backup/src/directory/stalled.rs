@@ -3,13 +3,12 @@
 //! An ordinary copy takes the version of any view, and waits until the others reach it. Here the version is the newest that every range
 //! has already.
 
-use beam_wire::internal::PeerInternals;
 use super::base::{Base, EVERYTHING};
 use super::database::DatabaseError;
 use beam_remote::copy::begin::take_checkpoint;
 use beam_remote::copy::progress::Unfinished;
 use beam_remote::copy::replicas::{hold_all, parts, usable};
-use beam_remote::copy::target::Target;
+use beam_remote::copy::target::CopyDestination;
 use beam_remote::view::EncodedReplies;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Env;

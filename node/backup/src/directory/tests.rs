@@ -3,7 +3,7 @@
 use super::chunk::is_chunk_name;
 use super::manifest::{Locked, Manifest, ManifestError};
 use crate::directory::{RestoreError, restore};
-use crate::restore::{Restored, Target};
+use crate::restore::{Restored, NewLog};
 use super::verify::verify;
 use super::write::Writer;
 use beam_disk::Directory;
@@ -69,7 +69,7 @@ async fn restored(backup: &Path, to: Option<u64>, log: &Path) -> Result<Restored
     let node = LogNode { node: name("log-va"), datacenter: name("va") };
     let disk = Arc::new(Directory::open(log).unwrap());
     let body = |epoch, kept| format!("begin {epoch} {kept}").into();
-    restore(&env(), backup, to.map(LogIndex), Target { disk, options: options(), node, body }, |_| {}).await
+    restore(&env(), backup, to.map(LogIndex), NewLog { disk, options: options(), node, body }, |_| {}).await
 }
 
 #[tokio::test]

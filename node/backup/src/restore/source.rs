@@ -1,7 +1,7 @@
 //! The backup that a node restores: a continuous one, or one in a directory.
 
 use crate::directory::DirectoryBackup;
-use super::{Consent, Progress, Relation, Restored, Target};
+use super::{Consent, Progress, Relation, Restored, NewLog};
 use crate::bucket::Bucket;
 use crate::continuous::ContinuousError;
 use crate::continuous::catalog::{Catalog, Goal, Point};
@@ -140,7 +140,7 @@ impl Plan<'_> {
     }
 
     /// Writes the log up to that version on a disk without a log, and begins a new epoch after it.
-    pub async fn restore_log(&self, target: Target, relation: Relation, progress: &Progress) -> Result<Restored> {
+    pub async fn restore_log(&self, target: NewLog, relation: Relation, progress: &Progress) -> Result<Restored> {
         let Backup { env, bucket, .. } = self.backup;
         match &self.entries {
             Entries::Continuous(catalog, point) => {

@@ -2,14 +2,14 @@
 
 use anyhow::{Context, Result};
 use beam_client::{After, Effect, GraphSet, Statement, Version};
-use beam_engine::Written;
+use beam_engine::SourceText;
 use beam_wire::time::When;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
 /// A query or an update as its author wrote it, and as it is sent.
 pub struct Sparql<'a> {
-    pub written: &'a Written<'a>,
+    pub written: &'a SourceText<'a>,
     pub statement: Statement,
 }
 

@@ -199,7 +199,7 @@ fn ca(env: &Env, args: Ca) -> anyhow::Result<()> {
             "created the certificate authority of cluster {cluster}; keep ca.key secret: nodes and clients need ca.pem only"
         );
     }
-    let mut written = Written::new(&args.common, dir);
+    let mut written = FileReport::new(&args.common, dir);
     written.add(None, &["ca.pem", "ca.key"]);
     written.finish(json!({ "cluster": cluster.as_str(), "not_after_unix_s": authority.not_after().as_secs() }));
     Ok(())
@@ -231,7 +231,7 @@ fn node(env: &Env, args: Node) -> anyhow::Result<()> {
     }
     // If all expired on one day, a forgotten renewal would stop the whole cluster at once.
     let (lifetime, count) = (args.lifetime.get(), identities.len() as u32);
-    let mut written = Written::new(&args.common, dir);
+    let mut written = FileReport::new(&args.common, dir);
     for (i, identity) in (0..).zip(&identities) {
         written.issue(env, &authority, &identity.into(), lifetime - lifetime / 5 * i / count)?;
     }
@@ -291,7 +291,7 @@ fn client(env: &Env, args: Client) -> anyhow::Result<()> {
     let grant = args.databases.grant().or(named_before).unwrap_or_else(|| Grant::of_role(role));
     let principal = Principal { identity: Identity::client(authority.cluster().clone(), name.clone(), role), grant };
 
-    let mut written = Written::new(&args.common, dir);
+    let mut written = FileReport::new(&args.common, dir);
     written.issue(env, &authority, &principal, args.lifetime.get())?;
     if let Some(old_role) = old_role.filter(|old_role| *old_role != role) {
         eprintln!("{name} was a {old_role}, and is a {role} now");
@@ -320,23 +320,23 @@ fn revoke(env: &Env, args: Revoke) -> anyhow::Result<()> {
     list.save(dir)?;
     eprintln!("run `beam cert renew --publish`, or copy this file into the certificate directory of any running node");
     eprintln!("all nodes apply it within a minute; then issue new keys, with `beam cert renew NAME`");
-    let mut written = Written::new(&args.common, dir);
+    let mut written = FileReport::new(&args.common, dir);
     written.add(None, &["revoked.txt"]);
     written.finish(json!({ "revoked": revoked }));
     Ok(())
 }
 
 /// Reports the files that a command writes: each one at once, or all in one JSON document.
-struct Written<'a> {
+struct FileReport<'a> {
     output: Output,
     dir: &'a Path,
     files: Vec<String>,
     identities: Vec<String>,
 }
 
-impl<'a> Written<'a> {
-    fn new(common: &Common, dir: &'a Path) -> Written<'a> {
-        Written { output: common.output, dir, files: Vec::new(), identities: Vec::new() }
+impl<'a> FileReport<'a> {
+    fn new(common: &Common, dir: &'a Path) -> FileReport<'a> {
+        FileReport { output: common.output, dir, files: Vec::new(), identities: Vec::new() }
     }
 
     /// Writes a new key with its certificate.

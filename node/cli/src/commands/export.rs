@@ -40,7 +40,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use target::{Format, Target};
+use target::{Format, ExportOutput};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -126,7 +126,7 @@ pub fn run(args: Args) -> Result<()> {
     let written = |error: std::io::Error| anyhow::Error::new(error).context(format!("cannot write {name}"));
     runtime()?.block_on(async {
         let path = Some(args.file.as_path()).filter(|_| !to_stdout);
-        let mut target = Target::create(format, path, args.graph().is_some()).map_err(written)?;
+        let mut target = ExportOutput::create(format, path, args.graph().is_some()).map_err(written)?;
         let new_bar =
             || if to_stdout && std::io::stdout().is_terminal() { ProgressBar::hidden() } else { progress_bar() };
         if !args.data.is_empty() || args.from.is_some() {
@@ -205,7 +205,7 @@ async fn restore(env: &Env, args: &Args, url: &str) -> Result<Extract> {
 }
 
 /// Exports from the directories of stopped views, or from a backup.
-async fn export_stopped(args: &Args, format: Format, mut target: Target, name: &str, bar: ProgressBar) -> Result<()> {
+async fn export_stopped(args: &Args, format: Format, mut target: ExportOutput, name: &str, bar: ProgressBar) -> Result<()> {
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     let began = env.now();
     let stopped = match &args.from {

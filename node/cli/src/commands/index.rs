@@ -30,7 +30,7 @@ enum Command {
     /// Index the literals of a predicate, and wait until all views have done so. It needs an admin's certificate
     Add {
         #[command(flatten)]
-        target: Target,
+        target: IndexSelector,
         /// For a text index. words (the default): without case and accents; stemmed: also by their stems; keyword: each literal as a whole
         #[arg(long, value_parser = analyzers())]
         analyzer: Option<Analyzer>,
@@ -47,11 +47,11 @@ enum Command {
         connection: DatabaseConnection,
     },
     /// Remove an index. Queries of its predicate then scan, and text searches use the analyzer `words`
-    Drop(Target),
+    Drop(IndexSelector),
 }
 
 #[derive(clap::Args)]
-struct Target {
+struct IndexSelector {
     /// The kind of index
     #[arg(value_name = "KIND", value_enum, default_value_t = Kind::Text)]
     kind: Kind,
@@ -123,7 +123,7 @@ pub fn run(args: Args) -> Result<()> {
 }
 
 /// Only a text index has an analyzer.
-async fn add(client: &Client, target: &Target, analyzer: Option<Analyzer>, no_wait: bool) -> Result<()> {
+async fn add(client: &Client, target: &IndexSelector, analyzer: Option<Analyzer>, no_wait: bool) -> Result<()> {
     let predicates = predicates(&target.predicate, &client.settings(Position::Latest).await?)?;
     for predicate in &predicates {
         if let Some(analyzer) = analyzer {
@@ -163,7 +163,7 @@ async fn add(client: &Client, target: &Target, analyzer: Option<Analyzer>, no_wa
     }
 }
 
-async fn remove(client: &Client, target: &Target) -> Result<()> {
+async fn remove(client: &Client, target: &IndexSelector) -> Result<()> {
     let settings = client.settings(Position::Latest).await?;
     let predicates = predicates(&target.predicate, &settings)?;
     let kind = target.kind.name();

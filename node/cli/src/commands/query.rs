@@ -8,7 +8,7 @@ use crate::output::hints::{self, Caller};
 use crate::output::results::{self, Format, Found};
 use anyhow::{Result, ensure};
 use beam_client::Scope;
-use beam_engine::Written;
+use beam_engine::SourceText;
 use beam_rdf::prefixes::Prefixes;
 use clap::builder::ArgPredicate;
 use std::time::Duration;
@@ -95,6 +95,6 @@ impl DatabaseCommand for Args {
 impl Args {
     /// Whether the text or the output needs the prefixes of the database.
     fn needs_prefixes(&self, text: &str) -> bool {
-        matches!(self.format, None | Some(Format::Table | Format::Ttl)) || !Written::undeclared(text).is_empty()
+        matches!(self.format, None | Some(Format::Table | Format::Ttl)) || !SourceText::undeclared(text).is_empty()
     }
 }

@@ -1,6 +1,5 @@
 //! `beam revert`: undoes transactions by a new one.
 
-use beam_wire::internal::SubsetInternals;
 use beam_client_core::internal::RevertCalls;
 use beam_client_core::internal::NotUndoneCalls;
 use beam_client_core::internal::HistoryCalls;

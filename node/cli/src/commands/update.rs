@@ -8,7 +8,7 @@ use crate::options::sparql::{self, Visible};
 use crate::output::hints::{self, Caller};
 use anyhow::Result;
 use beam_client::Effect;
-use beam_engine::Written;
+use beam_engine::SourceText;
 use beam_rdf::prefixes::Prefixes;
 use serde_json::{Value, json};
 
@@ -45,7 +45,7 @@ impl DatabaseCommand for Args {
     }
 
     async fn run(&self, text: String, database: &dyn Database) -> Result<()> {
-        let known = match Written::undeclared(&text).is_empty() {
+        let known = match SourceText::undeclared(&text).is_empty() {
             true => Prefixes::common(),
             false => database.prefixes(&At::latest()).await?,
         };

@@ -1,6 +1,5 @@
 //! `beam verify`: whether all views hold the same data, at one version.
 
-use beam_client_core::internal::StatusCalls;
 use super::export::{catalog_at, views_of};
 use crate::client::connection::{Connection, topology_at};
 use crate::exit::ExitCode;

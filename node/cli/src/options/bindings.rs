@@ -3,7 +3,7 @@
 use crate::output::hints;
 use anyhow::{Result, ensure};
 use beam_client::{Statement, Term};
-use beam_engine::{Request, Written, parse_term};
+use beam_engine::{Request, SourceText, parse_term};
 use beam_rdf::prefixes::Prefixes;
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ pub struct Bindings {
 
 impl Bindings {
     /// The text of the command. Fails if a variable is bound twice.
-    pub fn written<'k>(&self, text: &str, request: Request, known: &'k Prefixes) -> Result<Written<'k>> {
+    pub fn written<'k>(&self, text: &str, request: Request, known: &'k Prefixes) -> Result<SourceText<'k>> {
         let mut names = BTreeSet::new();
         for (name, _) in &self.terms {
             ensure!(
@@ -25,7 +25,7 @@ impl Bindings {
                 "--bind names ?{name} twice: give it one term, or put both into VALUES"
             );
         }
-        let written = Written::new(text, request, known).with_bound(names.into_iter());
+        let written = SourceText::new(text, request, known).with_bound(names.into_iter());
         hints::about_tags(&written);
         Ok(written)
     }

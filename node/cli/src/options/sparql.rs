@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail};
 use beam_client::{Client, ClientError, Position, Settings, Statement};
-use beam_engine::{Written, decode};
+use beam_engine::{SourceText, decode};
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::Code;
 use std::io::Read;
@@ -21,7 +21,7 @@ pub struct Visible {
 
 impl Visible {
     /// What is sent for a text.
-    pub fn statement(self, written: &Written<'_>) -> Statement {
+    pub fn statement(self, written: &SourceText<'_>) -> Statement {
         Statement::new(written.complete()).union_default_graph(self.union_default_graph).infer(self.infer)
     }
 }
@@ -66,7 +66,7 @@ pub fn prefixes_of(settings: Settings) -> Prefixes {
 }
 
 /// Why a text was refused, with places as its author sees them.
-pub fn explain(error: ClientError, written: &Written<'_>) -> anyhow::Error {
+pub fn explain(error: ClientError, written: &SourceText<'_>) -> anyhow::Error {
     let mistake = if error.code() == Some(Code::Invalid) { written.mistake() } else { None };
     mistake.map_or_else(|| error.into(), Into::into)
 }

@@ -4,7 +4,7 @@
 
 use crate::client::{At, Database, Sparql};
 use crate::options::database::option_in_hints;
-use beam_engine::Written;
+use beam_engine::SourceText;
 
 /// Where the statement was typed, which decides how the union of all graphs is switched on.
 #[derive(Clone, Copy)]
@@ -17,7 +17,7 @@ pub enum Caller {
 const HOW_TO_DELETE: &str = "  To delete from a named graph, name it: DELETE WHERE { GRAPH ?g { ... } }";
 
 /// Warns of a comparison that is never true.
-pub fn about_tags(written: &Written<'_>) {
+pub fn about_tags(written: &SourceText<'_>) {
     written.warning_about_tags().into_iter().for_each(|warning| eprintln!("warning: {warning}"));
 }
 

@@ -8,7 +8,7 @@
 //! drains all its views first, and comes back with the same. Another repartitioning into the same number of partitions may run
 //! beside this one, as long as it does not delete what this plan wants.
 
-use super::plan::{Layout, Target, partitions_of};
+use super::plan::{Layout, WantedRanges, partitions_of};
 use super::report::{NodeReport, sorted};
 use beam_wire::Name;
 use beam_wire::message::view::{Instance, Served, ViewState};
@@ -37,12 +37,12 @@ pub enum Conflict {
 #[derive(Clone, Debug)]
 pub(super) struct ConflictDetector {
     layout: Layout,
-    nodes: BTreeMap<Name, Known>,
+    nodes: BTreeMap<Name, LastHoldings>,
 }
 
 /// What a node held when it last responded.
 #[derive(Clone, Debug, Default)]
-struct Known {
+struct LastHoldings {
     /// All of its views, by number.
     views: BTreeMap<u64, Vec<Served>>,
     /// The number of the view that the plan wants, since it was first seen without draining.
@@ -53,13 +53,13 @@ struct Known {
 
 impl ConflictDetector {
     /// Starts from the views that the plan was made from.
-    pub(super) fn new(layout: Layout, targets: &[Target]) -> ConflictDetector {
-        let known = |target: &Target| (target.node.clone(), Known::default().updated(target, &target.views));
+    pub(super) fn new(layout: Layout, targets: &[WantedRanges]) -> ConflictDetector {
+        let known = |target: &WantedRanges| (target.node.clone(), LastHoldings::default().updated(target, &target.views));
         ConflictDetector { layout, nodes: targets.iter().map(known).collect() }
     }
 
     /// What another repartitioning has ordered since the last call, if anything.
-    pub(super) fn check(&mut self, targets: &[Target], reports: &[NodeReport]) -> Option<Conflict> {
+    pub(super) fn check(&mut self, targets: &[WantedRanges], reports: &[NodeReport]) -> Option<Conflict> {
         for target in targets {
             let views = reports.iter().find(|report| report.node == target.node).map(|report| &report.views);
             let (Some(Ok(reply)), Some(before)) = (views, self.nodes.get_mut(&target.node)) else { continue };
@@ -73,9 +73,9 @@ impl ConflictDetector {
     }
 }
 
-impl Known {
+impl LastHoldings {
     /// What is known after a node has reported its views.
-    fn updated(&self, target: &Target, reported: &[Instance]) -> Known {
+    fn updated(&self, target: &WantedRanges, reported: &[Instance]) -> LastHoldings {
         let views: BTreeMap<u64, Vec<Served>> =
             reported.iter().map(|view| (view.number, sorted(&view.status.serves))).collect();
         let drains = |view: &Instance| view.status.state == ViewState::Draining;
@@ -83,7 +83,7 @@ impl Known {
         let staying = wanted.filter(|view| !drains(view)).map(|view| view.number);
         let remembered = self.wanted.filter(|_| !self.was_wiped(&views));
         let wanted_drains = wanted.is_some_and(drains) && !reported.iter().all(drains);
-        Known { wanted: staying.or(remembered), wanted_drains, views }
+        LastHoldings { wanted: staying.or(remembered), wanted_drains, views }
     }
 
     /// Whether a node has lost its disk since: only then does it reuse the number of a view.
@@ -92,7 +92,7 @@ impl Known {
         now.iter().any(|(number, serves)| Some(*number) <= highest && self.views.get(number) != Some(serves))
     }
 
-    fn conflict(&self, now: &Known, target: &Target, layout: Layout) -> Option<Conflict> {
+    fn conflict(&self, now: &LastHoldings, target: &WantedRanges, layout: Layout) -> Option<Conflict> {
         let is_of_layout = |serves: &[Served]| partitions_of(serves, layout.partitions).is_some();
         let is_foreign = |number: &u64, serves: &Vec<Served>| {
             *number != 0 && self.views.get(number) != Some(serves) && !is_of_layout(serves)

@@ -1,8 +1,8 @@
 //! Carries out a plan: asks the nodes, decides the next step, gives orders.
 
 use super::conflict::ConflictDetector;
-use super::plan::{Layout, Target};
-use super::progress::{Progress, Step, Waiting, next};
+use super::plan::{Layout, WantedRanges};
+use super::progress::{Progress, RepartitionStep, Waiting, next};
 use super::report::NodeReport;
 use crate::verify::verify;
 use beam_remote::view::RemoteViews;
@@ -54,7 +54,7 @@ impl Nodes {
     pub async fn carry_out(
         &self,
         layout: Layout,
-        targets: &[Target],
+        targets: &[WantedRanges],
         stall_timeout: Duration,
         mut report: impl FnMut(&Progress),
     ) -> Result<(), CallError> {
@@ -73,15 +73,15 @@ impl Nodes {
             }
             let (step, mut progress) = next(layout, targets, &nodes);
             let refused = match step {
-                Step::Done => {
+                RepartitionStep::Done => {
                     report(&progress);
                     return Ok(());
                 }
-                Step::Wait => Vec::new(),
-                Step::Hold(orders) => self.order(orders, |serves| ViewHold { serves }).await?,
-                Step::Drop(orders) if is_verified => self.order(orders, |serves| ViewDrop { serves }).await?,
+                RepartitionStep::Wait => Vec::new(),
+                RepartitionStep::Hold(orders) => self.order(orders, |serves| ViewHold { serves }).await?,
+                RepartitionStep::Drop(orders) if is_verified => self.order(orders, |serves| ViewDrop { serves }).await?,
                 // That takes a while: check all nodes again before anything is deleted.
-                Step::Drop(_) => {
+                RepartitionStep::Drop(_) => {
                     self.verify(targets).await?;
                     is_verified = true;
                     Vec::new()
@@ -104,7 +104,7 @@ impl Nodes {
 
     /// Compares all views before the first old one is deleted: a new view may have copied undetected damage, and the old one may hold the
     /// only intact data. Views that do not respond compare themselves when they serve.
-    async fn verify(&self, targets: &[Target]) -> Result<(), CallError> {
+    async fn verify(&self, targets: &[WantedRanges]) -> Result<(), CallError> {
         let Some(near) = targets.first().map(|target| target.datacenter.clone()) else { return Ok(()) };
         let views = RemoteViews::start(&self.env, self.peers.clone(), self.directory.clone(), near);
         let report = verify(&self.env, &views, false, self.env.now() + VERIFY_TIMEOUT).await;

@@ -21,7 +21,7 @@ pub struct Layout {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     /// One for each node that responds, except for free spares, by datacenter and name.
-    pub targets: Vec<Target>,
+    pub targets: Vec<WantedRanges>,
     /// All nodes hold what they should, and nothing else.
     pub nothing_to_do: bool,
     /// What the operator should know.
@@ -34,7 +34,7 @@ pub struct Plan {
 
 /// What one node should hold in the end.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
+pub struct WantedRanges {
     /// The node.
     pub node: Name,
     /// Its datacenter.
@@ -149,7 +149,7 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
             let is_held =
                 node.statuses().any(|view| view.state != ViewState::Draining && sorted(&view.serves) == serves);
             let needs_bytes = density.map(|per_point| (per_point * points_in(&serves) as f64) as u64);
-            plan.targets.push(Target {
+            plan.targets.push(WantedRanges {
                 node: node.node.clone(),
                 datacenter: datacenter.clone(),
                 partitions,
@@ -189,7 +189,7 @@ fn refusal(layout: Layout, plan: &Plan, reports: &[NodeReport]) -> Option<Refuse
 
 /// Views that the targets do not include: node, ranges and state.
 pub(super) fn old_views<'a>(
-    targets: &[Target],
+    targets: &[WantedRanges],
     reports: &'a [NodeReport],
 ) -> Vec<(&'a NodeReport, Vec<Served>, ViewState)> {
     let mut found = Vec::new();

@@ -1,6 +1,6 @@
 //! The next step towards a plan, and how far it is. Pure: reports in, a step out.
 
-use super::plan::{Layout, Target, old_views};
+use super::plan::{Layout, WantedRanges, old_views};
 use super::report::{NodeReport, missing_replicas, sorted};
 use crate::coverage::Newest;
 use beam_wire::message::view::{Served, ViewState};
@@ -12,7 +12,7 @@ pub const LAG_MAX: u64 = 5_000;
 
 /// What to do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum RepartitionStep {
     /// Order these nodes to hold these ranges.
     Hold(Vec<(Name, Vec<Served>)>),
     /// Wait.
@@ -92,7 +92,7 @@ pub enum Waiting {
 
 /// The next step, and how far the change is. First every new view must serve; only then old ones go, one node of each datacenter at a
 /// time, and none whose range would have fewer replicas than asked for.
-pub fn next(layout: Layout, targets: &[Target], reports: &[NodeReport]) -> (Step, Progress) {
+pub fn next(layout: Layout, targets: &[WantedRanges], reports: &[NodeReport]) -> (RepartitionStep, Progress) {
     let mut progress = Progress { wanted: targets.len(), ..Progress::default() };
     let newest = Newest::of(reports.iter().flat_map(NodeReport::statuses));
     let mut holds = Vec::new();
@@ -125,10 +125,10 @@ pub fn next(layout: Layout, targets: &[Target], reports: &[NodeReport]) -> (Step
     let old = old_views(targets, reports);
     progress.old = old.len();
     if !holds.is_empty() {
-        return (Step::Hold(holds), progress);
+        return (RepartitionStep::Hold(holds), progress);
     }
     if progress.serving < targets.len() {
-        return (Step::Wait, progress);
+        return (RepartitionStep::Wait, progress);
     }
     let mut drops: Vec<(Name, Vec<Served>)> = Vec::new();
     let mut busy: BTreeSet<&Name> = BTreeSet::new();
@@ -159,11 +159,11 @@ pub fn next(layout: Layout, targets: &[Target], reports: &[NodeReport]) -> (Step
         }
     }
     match (old.is_empty(), drops.is_empty()) {
-        (true, _) => (Step::Done, progress),
-        (false, true) => (Step::Wait, progress),
+        (true, _) => (RepartitionStep::Done, progress),
+        (false, true) => (RepartitionStep::Wait, progress),
         (false, false) => {
             progress.waiting.extend(drops.iter().map(|(node, _)| Waiting::Draining(node.clone())));
-            (Step::Drop(drops), progress)
+            (RepartitionStep::Drop(drops), progress)
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Stories of plans and how they are carried out while nodes fail, return, and lose their disks.
 
 use super::conflict::ConflictDetector;
-use super::plan::{Layout, Plan, Target, plan, ranges_of};
-use super::progress::{Step, next};
+use super::plan::{Layout, Plan, WantedRanges, plan, ranges_of};
+use super::progress::{RepartitionStep, next};
 use super::report::{NodeReport, missing_replicas};
 use crate::coverage::RangeReplicas;
 use crate::coverage::testing::{State, name, serves, status};
@@ -110,7 +110,7 @@ enum Command {
 struct Story {
     nodes: Vec<NodeReport>,
     layout: Option<Layout>,
-    targets: Vec<Target>,
+    targets: Vec<WantedRanges>,
     conflicts: Option<ConflictDetector>,
 }
 
@@ -171,29 +171,29 @@ impl goldenscript::Runner for Story {
                     orders.iter().map(order).collect::<Vec<_>>().join("; ")
                 };
                 let step = match &step {
-                    Step::Hold(nodes) => format!("hold: {}", orders(nodes)),
-                    Step::Drop(nodes) => format!("drop: {}", orders(nodes)),
-                    Step::Wait => "wait".into(),
-                    Step::Done => "done".into(),
+                    RepartitionStep::Hold(nodes) => format!("hold: {}", orders(nodes)),
+                    RepartitionStep::Drop(nodes) => format!("drop: {}", orders(nodes)),
+                    RepartitionStep::Wait => "wait".into(),
+                    RepartitionStep::Done => "done".into(),
                 };
                 return Ok(format!("{step}\n  {progress}"));
             }
             Command::Obey => match self.next()?.0 {
-                Step::Hold(orders) => {
+                RepartitionStep::Hold(orders) => {
                     for (node, serves) in orders {
                         let views = self.instances(&node)?;
                         let number = views.last().map_or(0, |view| view.number + 1);
                         views.push(view(number, serves, ViewState::Serving));
                     }
                 }
-                Step::Drop(orders) => {
+                RepartitionStep::Drop(orders) => {
                     for (node, serves) in orders {
                         let views = self.instances(&node)?;
                         let view = views.iter_mut().find(|view| view.status.serves == serves).ok_or("no such view")?;
                         view.status.state = ViewState::Draining;
                     }
                 }
-                Step::Wait | Step::Done => return Err("there is nothing to obey".into()),
+                RepartitionStep::Wait | RepartitionStep::Done => return Err("there is nothing to obey".into()),
             },
             Command::Delete => {
                 for reply in self.nodes.iter_mut().flat_map(|node| node.views.as_mut()) {
@@ -220,7 +220,7 @@ impl goldenscript::Runner for Story {
 }
 
 impl Story {
-    fn next(&self) -> Result<(Step, super::Progress), Box<dyn Error>> {
+    fn next(&self) -> Result<(RepartitionStep, super::Progress), Box<dyn Error>> {
         Ok(next(self.layout.ok_or("there is no plan yet")?, &self.targets, &self.nodes))
     }
 
@@ -286,12 +286,12 @@ fn views_are_compared_with_the_newest_entry_that_any_reports() {
             (view.status.applied, view.status.committed) = (LogIndex(9_000), LogIndex(9_000));
         }
     }
-    assert!(matches!(next(into(5), &targets, &nodes).0, Step::Drop(_)));
+    assert!(matches!(next(into(5), &targets, &nodes).0, RepartitionStep::Drop(_)));
     let stuck = &mut nodes[2].views.as_mut().unwrap().instances[1].status;
     (stuck.applied, stuck.committed) = (LogIndex(1_000), LogIndex(1_000));
     let (step, progress) = next(into(5), &targets, &nodes);
     let lags = super::Waiting::Lagging { node: name("v12"), entries: 8_000 };
-    assert_eq!((step, progress.waiting), (Step::Wait, vec![lags]));
+    assert_eq!((step, progress.waiting), (RepartitionStep::Wait, vec![lags]));
 }
 
 /// A node that behaves as those of a cluster do.
@@ -350,12 +350,12 @@ impl Hosts {
         self.0.iter().map(|host| if host.up { host.report.clone() } else { down(host) }).collect()
     }
 
-    fn obey(&mut self, step: Step) {
-        let (Step::Hold(orders) | Step::Drop(orders)) = &step else { return };
+    fn obey(&mut self, step: RepartitionStep) {
+        let (RepartitionStep::Hold(orders) | RepartitionStep::Drop(orders)) = &step else { return };
         for (node, serves) in orders {
             let host = self.0.iter_mut().find(|host| host.report.node == *node).unwrap();
             match step {
-                Step::Hold(_) => host.hold(serves.clone()),
+                RepartitionStep::Hold(_) => host.hold(serves.clone()),
                 _ => host.drop_view(serves),
             }
         }
@@ -403,7 +403,7 @@ fn it_ends_as_planned_whatever_fails() {
             let reports = hosts.reports();
             assert_eq!(conflicts.check(&targets, &reports), None, "seed {seed}: no other command is running");
             let (step, _) = next(layout, &targets, &reports);
-            if step == Step::Done {
+            if step == RepartitionStep::Done {
                 // Nodes that were down when the plan was made are not part of it.
                 let again = plan(layout, &reports);
                 done = calm && again.nothing_to_do;
@@ -415,7 +415,7 @@ fn it_ends_as_planned_whatever_fails() {
                     conflicts = ConflictDetector::new(layout, &targets);
                 }
             }
-            let drops = matches!(step, Step::Drop(_));
+            let drops = matches!(step, RepartitionStep::Drop(_));
             hosts.obey(step);
             assert!(!drops || hosts.missing_replicas().is_empty(), "seed {seed}: {:?}", hosts.missing_replicas());
             hosts.pass(&mut rng, 1.0);
@@ -479,7 +479,7 @@ fn two_commands_with_different_aims_notice_one_another_before_harm_is_done() {
                     let (step, _) = next(aims[who], &plans[who], &reports);
                     match noticed {
                         Some(conflict) => ends[who] = Some(Err(conflict)),
-                        None if step == Step::Done => ends[who] = Some(Ok(())),
+                        None if step == RepartitionStep::Done => ends[who] = Some(Ok(())),
                         None => orders[who] = Some(step),
                     }
                 }

@@ -67,21 +67,21 @@ pub enum Op {
     SetLen { file: u64, len: u64 },
     Name { name: String, file: u64 },
     Unname { name: String },
-    Sync { target: Target, ends: Instant },
+    Sync { target: DirectoryEntry, ends: Instant },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Target {
+pub enum DirectoryEntry {
     File(u64),
     Directory,
 }
 
 impl Op {
     /// What must be synced to make this durable. None for a sync.
-    fn target(&self) -> Option<Target> {
+    fn target(&self) -> Option<DirectoryEntry> {
         match self {
-            Op::Write { file, .. } | Op::SetLen { file, .. } => Some(Target::File(*file)),
-            Op::Name { .. } | Op::Unname { .. } => Some(Target::Directory),
+            Op::Write { file, .. } | Op::SetLen { file, .. } => Some(DirectoryEntry::File(*file)),
+            Op::Name { .. } | Op::Unname { .. } => Some(DirectoryEntry::Directory),
             Op::Sync { .. } => None,
         }
     }
@@ -152,7 +152,7 @@ impl State {
         }
     }
 
-    fn first_sync(&self, wanted: impl Fn(Instant) -> bool) -> Option<(usize, Target)> {
+    fn first_sync(&self, wanted: impl Fn(Instant) -> bool) -> Option<(usize, DirectoryEntry)> {
         self.journal.iter().enumerate().find_map(|(at, op)| match op {
             Op::Sync { target, ends } if wanted(*ends) => Some((at, *target)),
             _ => None,
@@ -160,7 +160,7 @@ impl State {
     }
 
     /// Makes durable the changes of `target` among the first `n` of the journal.
-    pub fn settle_first(&mut self, n: usize, target: Target) {
+    pub fn settle_first(&mut self, n: usize, target: DirectoryEntry) {
         let later = self.journal.split_off(n);
         let before = std::mem::take(&mut self.journal).into_iter();
         let (safe, rest): (Vec<Op>, Vec<Op>) = before.partition(|op| op.target() == Some(target));
@@ -175,8 +175,8 @@ impl State {
     }
 
     /// A sync has failed: the writes that it should have made durable never will be.
-    pub fn give_up_writes(&mut self, target: Target) {
-        let Target::File(file) = target else { return };
+    pub fn give_up_writes(&mut self, target: DirectoryEntry) {
+        let DirectoryEntry::File(file) = target else { return };
         self.journal.retain(|op| !matches!(op, Op::Write { file: written, .. } if *written == file));
         self.unwritten.insert(file);
     }
@@ -189,7 +189,7 @@ impl State {
         if let Some(content) = self.files.get_mut(&file) {
             content.live = content.durable.clone();
         }
-        for op in self.journal.iter().filter(|op| op.target() == Some(Target::File(file))) {
+        for op in self.journal.iter().filter(|op| op.target() == Some(DirectoryEntry::File(file))) {
             apply(op, &mut self.files, |f| &mut f.live, &mut self.names);
         }
     }
@@ -232,7 +232,7 @@ impl State {
         }
         self.drop_nameless_files();
         self.journal.retain(|op| match op.target() {
-            Some(Target::File(file)) => self.files.contains_key(&file),
+            Some(DirectoryEntry::File(file)) => self.files.contains_key(&file),
             _ => true,
         });
         self.crashes += 1;

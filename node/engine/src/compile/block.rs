@@ -13,8 +13,8 @@ use super::definitions::Definition;
 use super::formulas::Constant;
 use super::templates::Reruns;
 use crate::context::experience::JoinId;
-use crate::context::kept::Runs;
-use crate::plan::{Action, Consumer, Join, Modifier, Node, Role, Step, Subquery};
+use crate::context::join_cache::Runs;
+use crate::plan::{Action, Consumer, Join, Modifier, Node, Role, JoinStep, Subquery};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ const COMPARISON_STEPS: usize = 10;
 /// The steps of a pattern, and what is known of its rows.
 #[derive(Default)]
 pub struct Block {
-    pub steps: Vec<Step>,
+    pub steps: Vec<JoinStep>,
     /// Variables that every row binds, and those that some may.
     pub certain: Bits,
     pub maybe: Bits,
@@ -73,7 +73,7 @@ impl Block {
     /// Joins a block, if neither is sensitive to what the other binds.
     pub fn append(&mut self, other: Block) {
         let first = self.steps.len();
-        let moved = |step: Step| Step { after: step.after.iter().map(|i| first + i).collect(), ..step };
+        let moved = |step: JoinStep| JoinStep { after: step.after.iter().map(|i| first + i).collect(), ..step };
         self.steps.extend(other.steps.into_iter().map(moved));
         self.certain |= &other.certain;
         self.maybe |= &other.maybe;
@@ -86,10 +86,10 @@ impl Block {
 }
 
 impl Compiler<'_> {
-    pub(super) fn step(&mut self, action: Action, mentions: Bits, binds: Bits) -> Step {
+    pub(super) fn step(&mut self, action: Action, mentions: Bits, binds: Bits) -> JoinStep {
         // The factor pays for `needs` and `after`, which are set later and are no larger.
-        self.owe(size_of::<Step>() + 2 * (mentions.heap_bytes() + binds.heap_bytes()));
-        Step {
+        self.owe(size_of::<JoinStep>() + 2 * (mentions.heap_bytes() + binds.heap_bytes()));
+        JoinStep {
             number: self.number(),
             action,
             mentions,
@@ -209,7 +209,7 @@ impl Compiler<'_> {
             block.sensitive |= &outer_row.into_iter().collect();
             runs = if outer_row.is_some() { Runs::OnceForEachOuterRow } else { Runs::Once };
             allowed = Bits::default();
-        } else if let [Step { action: Action::Subquery(below), .. }] = &block.steps[..] {
+        } else if let [JoinStep { action: Action::Subquery(below), .. }] = &block.steps[..] {
             runs = below.runs;
             allowed = if matches!(below.role, Role::EachKey) { Bits::default() } else { &allowed & &below.pushable };
         }
@@ -253,7 +253,7 @@ impl Compiler<'_> {
         self.join_of(steps)
     }
 
-    pub(super) fn join_of(&mut self, mut steps: Vec<Step>) -> Join {
+    pub(super) fn join_of(&mut self, mut steps: Vec<JoinStep>) -> Join {
         let mentions = mentions_of(&steps);
         self.owe(size_of::<Join>() + mentions.heap_bytes());
         steps.shrink_to_fit();
@@ -261,7 +261,7 @@ impl Compiler<'_> {
         Join {
             number: self.number(),
             mentions,
-            is_volatile: steps.iter().any(Step::is_volatile),
+            is_volatile: steps.iter().any(JoinStep::is_volatile),
             steps,
             releases: false,
             consumer: Consumer::Any,
@@ -275,9 +275,9 @@ impl Compiler<'_> {
 
     /// The operator for a block. If the block is one subquery, the input bindings may have only that subquery's pushable variables.
     pub(super) fn node(&mut self, mut block: Block) -> Node {
-        if let [Step { action: Action::Subquery(Subquery { role: Role::Plain | Role::EachKey, .. }), .. }] =
+        if let [JoinStep { action: Action::Subquery(Subquery { role: Role::Plain | Role::EachKey, .. }), .. }] =
             &block.steps[..]
-            && let Some(Step { action: Action::Subquery(only), .. }) = block.steps.pop()
+            && let Some(JoinStep { action: Action::Subquery(only), .. }) = block.steps.pop()
         {
             return *only.node;
         }
@@ -285,7 +285,7 @@ impl Compiler<'_> {
     }
 }
 
-fn mentions_of(steps: &[Step]) -> Bits {
+fn mentions_of(steps: &[JoinStep]) -> Bits {
     let mut all = Bits::default();
     steps.iter().for_each(|step| all |= &step.mentions);
     all

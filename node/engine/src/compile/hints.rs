@@ -4,10 +4,10 @@ use super::Compiler;
 use super::block::Block;
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
-use crate::context::kept::Runs;
+use crate::context::join_cache::Runs;
 use crate::operators::search::filters::{PROBES_MAX, Probe, tested};
 use crate::operators::spatial::SpatialPattern;
-use crate::plan::{Action, Join, Modifier, Node, Role, Step, Subquery, Triple};
+use crate::plan::{Action, Join, Modifier, Node, Role, JoinStep, Subquery, Triple};
 use crate::rows::batch::{Batch, Var};
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;
@@ -101,7 +101,7 @@ impl Compiler<'_> {
     }
 
     /// Tells the patterns with a variable as their object which objects are wanted. Returns whether there are any.
-    fn restrict(&mut self, steps: &mut [Step], var: Var, ranges: &IdRanges) -> Result<bool> {
+    fn restrict(&mut self, steps: &mut [JoinStep], var: Var, ranges: &IdRanges) -> Result<bool> {
         self.meter.spend(VISIT_STEPS * steps.len())?;
         let mut is_estimated = false;
         for step in steps {
@@ -144,7 +144,7 @@ impl Compiler<'_> {
         let is_in_star = |own: &Triple| triples(&block.steps).any(|outer| outer.slots[0] == own.slots[0]);
         let branches = || inner.steps.iter().flat_map(few_branches);
         let mut all = triples(&inner.steps).chain(branches().flat_map(|branch| triples(&branch.steps)));
-        let searches = |step: &Step| matches!(&step.action, Action::Provider(provider) if SpatialPattern::of(&**provider).is_some());
+        let searches = |step: &JoinStep| matches!(&step.action, Action::Provider(provider) if SpatialPattern::of(&**provider).is_some());
         if self.cx.setup.site.sends_fragments() && all.all(is_in_star) && !inner.steps.iter().any(searches) {
             return Ok(());
         }
@@ -171,7 +171,7 @@ impl Compiler<'_> {
     }
 
     /// A copy of some steps, which has at least their rows.
-    fn patterns_and_tables(&mut self, steps: &[Step]) -> Result<Block> {
+    fn patterns_and_tables(&mut self, steps: &[JoinStep]) -> Result<Block> {
         let mut copy = Block::default();
         for step in steps.iter().take(LEADING_STEPS_MAX) {
             if let Some(triple) = step.triple() {
@@ -204,26 +204,26 @@ impl Compiler<'_> {
     }
 }
 
-pub fn add_hint(block: &mut Block, steps: impl IntoIterator<Item = Step>) {
-    block.steps.extend(steps.into_iter().map(|step| Step { is_hint: true, ..step }));
+pub fn add_hint(block: &mut Block, steps: impl IntoIterator<Item = JoinStep>) {
+    block.steps.extend(steps.into_iter().map(|step| JoinStep { is_hint: true, ..step }));
 }
 
-fn few_branches(step: &Step) -> &[Join] {
+fn few_branches(step: &JoinStep) -> &[Join] {
     match &step.action {
         Action::Union(branches) if branches.len() <= LEADING_STEPS_MAX => branches,
         _ => &[],
     }
 }
 
-fn steps_below(node: &mut Node) -> &mut [Step] {
+fn steps_below(node: &mut Node) -> &mut [JoinStep] {
     match node {
         Node::Join(join) => &mut join.steps,
         Node::Modified { input, .. } => steps_below(input),
     }
 }
 
-fn triples(steps: &[Step]) -> impl Iterator<Item = &Triple> {
-    steps.iter().filter_map(Step::triple)
+fn triples(steps: &[JoinStep]) -> impl Iterator<Item = &Triple> {
+    steps.iter().filter_map(JoinStep::triple)
 }
 
 /// The operands of `=` and of sameTerm.

@@ -6,7 +6,7 @@ use crate::Result;
 use crate::operators::spatial::{Radius, number_of};
 use crate::plan::expression::{Anchor, Code, Evaluation, GeometryCode, SpatialCode};
 use crate::plan::nearest::Scale;
-use crate::plan::{Action, Step};
+use crate::plan::{Action, JoinStep};
 use crate::rows::batch::Var;
 use beam_functions::{Cell, Operator, Reach};
 use oxrdf::Term;
@@ -34,7 +34,7 @@ pub(super) struct Distance {
 
 impl Compiler<'_> {
     /// What a condition demands. `steps` may bind its variables.
-    pub(super) fn demanded_nearness(&self, steps: &[Step], condition: &Code) -> Result<Option<Nearness>> {
+    pub(super) fn demanded_nearness(&self, steps: &[JoinStep], condition: &Code) -> Result<Option<Nearness>> {
         match condition {
             Code::Spatial(call) if matches!(call.reach, Some(Reach::Contact)) => {
                 Ok(ends_of(call).map(|ends| Nearness { ends, radius: None }))
@@ -59,7 +59,7 @@ impl Compiler<'_> {
 
     fn nearness_by_comparison(
         &self,
-        steps: &[Step],
+        steps: &[JoinStep],
         left: &Code,
         operator: Operator,
         right: &Code,
@@ -84,7 +84,7 @@ impl Compiler<'_> {
     }
 
     /// The distance that some code computes, or that the BIND of its variable does.
-    pub(super) fn distance(&self, steps: &[Step], code: &Code) -> Result<Option<Distance>> {
+    pub(super) fn distance(&self, steps: &[JoinStep], code: &Code) -> Result<Option<Distance>> {
         match code {
             Code::Spatial(call) => {
                 let Some(Reach::Distance { metres_per_unit }) = call.reach else { return Ok(None) };
@@ -108,7 +108,7 @@ impl Compiler<'_> {
     }
 
     /// A distance that is multiplied or divided by positive constants.
-    fn scaled_distance(&self, steps: &[Step], first: &Code, rest: &[(Operator, Code)]) -> Result<Option<Distance>> {
+    fn scaled_distance(&self, steps: &[JoinStep], first: &Code, rest: &[(Operator, Code)]) -> Result<Option<Distance>> {
         let (measured, factors) = match rest {
             [(Operator::Multiply, second)] if first.constant().is_some() => (second, vec![(Operator::Multiply, first)]),
             _ => (first, rest.iter().map(|(operator, factor)| (*operator, factor)).collect()),
@@ -140,18 +140,18 @@ impl Compiler<'_> {
     }
 
     /// The BIND of a variable that nothing else can bind: the steps before it, its own step, and its code.
-    fn only_bind<'s>(&self, steps: &'s [Step], var: Var) -> Result<Option<(&'s [Step], &'s Step, &'s Code)>> {
+    fn only_bind<'s>(&self, steps: &'s [JoinStep], var: Var) -> Result<Option<(&'s [JoinStep], &'s JoinStep, &'s Code)>> {
         self.meter.spend(VISIT_STEPS * steps.len())?;
         if self.outer.maybe.contains(var) || self.beside.maybe.contains(var) {
             return Ok(None);
         }
-        let may_bind = |(_, step): &(usize, &Step)| match &step.action {
+        let may_bind = |(_, step): &(usize, &JoinStep)| match &step.action {
             Action::Bind(own, _) => *own == var,
             Action::Filter(_) => false,
             _ => step.mentions.contains(var),
         };
         let mut binding = steps.iter().enumerate().filter(may_bind);
-        let (Some((position, only @ Step { action: Action::Bind(_, expression), .. })), None) =
+        let (Some((position, only @ JoinStep { action: Action::Bind(_, expression), .. })), None) =
             (binding.next(), binding.next())
         else {
             return Ok(None);
@@ -184,6 +184,6 @@ fn ends_of(call: &SpatialCode) -> Option<[Anchor; 2]> {
 }
 
 /// Whether a BIND has found a variable bound, if it reads that. One that it may have found unbound could have any value afterwards.
-fn is_read(bind: &Step, var: Option<Var>) -> bool {
+fn is_read(bind: &JoinStep, var: Option<Var>) -> bool {
     var.is_none_or(|var| bind.needs.contains(var) || !bind.mentions.contains(var))
 }

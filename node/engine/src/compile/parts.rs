@@ -7,7 +7,7 @@
 //! The order of the text is always possible: every step needs only steps before it.
 
 use super::Compiler;
-use crate::plan::{Action, Join, Step};
+use crate::plan::{Action, Join, JoinStep};
 use crate::rows::bits::Bits;
 use beam_wire::env::Size;
 
@@ -16,7 +16,7 @@ const PART_FRACTION: usize = 8;
 
 impl Compiler<'_> {
     /// The same steps if they are few; otherwise a few parts.
-    pub(super) fn in_parts(&mut self, mut steps: Vec<Step>) -> Vec<Step> {
+    pub(super) fn in_parts(&mut self, mut steps: Vec<JoinStep>) -> Vec<JoinStep> {
         let max = self.cx.options.join_steps_max;
         if steps.len() <= max {
             return steps;
@@ -32,7 +32,7 @@ impl Compiler<'_> {
         steps
     }
 
-    fn part(&mut self, mut steps: Vec<Step>, position: usize, width: usize) -> Step {
+    fn part(&mut self, mut steps: Vec<JoinStep>, position: usize, width: usize) -> JoinStep {
         let first = position * width;
         let mut binds = Bits::default();
         for step in &mut steps {
@@ -43,6 +43,6 @@ impl Compiler<'_> {
         let mentions = join.mentions.clone();
         let tag = self.fresh();
         let part = self.step(Action::Part { join, tag }, mentions, binds);
-        Step { after: position.checked_sub(1).into_iter().collect(), ..part }
+        JoinStep { after: position.checked_sub(1).into_iter().collect(), ..part }
     }
 }

@@ -9,7 +9,7 @@ use super::Compiler;
 use super::block::Block;
 use crate::Result;
 use crate::plan::provider::Demand;
-use crate::plan::{Action, Join, Mode, Node, Step};
+use crate::plan::{Action, Join, Mode, Node, JoinStep};
 use crate::rows::bits::Bits;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Pattern};
@@ -66,7 +66,7 @@ impl Compiler<'_> {
     }
 
     /// Orders the steps of a join, which stand in the order of the text, around those that observe variables.
-    pub(super) fn order_observers(&mut self, steps: &mut [Step]) {
+    pub(super) fn order_observers(&mut self, steps: &mut [JoinStep]) {
         if self.observers.is_empty() {
             return;
         }
@@ -84,7 +84,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn order_around(&mut self, steps: &mut [Step], position: usize, open: &Bits) {
+    fn order_around(&mut self, steps: &mut [JoinStep], position: usize, open: &Bits) {
         let earlier = Bits::from_iter(self.recent(position).filter(|i| !steps[*i].is_hint));
         steps[position].after |= &earlier;
 
@@ -101,7 +101,7 @@ impl Compiler<'_> {
     }
 
     /// Whether a step observes variables, or any step inside of it.
-    pub(super) fn has_observer(&self, step: &Step) -> bool {
+    pub(super) fn has_observer(&self, step: &JoinStep) -> bool {
         match &step.action {
             Action::Union(branches) => branches.iter().any(|branch| branch.has_observer),
             Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => join.has_observer,
@@ -111,7 +111,7 @@ impl Compiler<'_> {
     }
 
     /// The variables that a step or the steps inside of it observe; none if there is no such step.
-    fn observed_by(&self, step: &Step) -> Option<Bits> {
+    fn observed_by(&self, step: &JoinStep) -> Option<Bits> {
         let joins = match &step.action {
             Action::Union(branches) => &branches[..],
             Action::Correlated { pattern: join, .. } | Action::Part { join, .. } => std::slice::from_ref(join),
@@ -130,12 +130,12 @@ impl Compiler<'_> {
 }
 
 /// Settles how a step runs the observer inside of it.
-fn pass_bindings(step: &mut Step, observed: &Bits) {
+fn pass_bindings(step: &mut JoinStep, observed: &Bits) {
     match &mut step.action {
         // Otherwise costs would decide whether a sub-select gets the bindings.
         Action::Subquery(subquery) => subquery.forced |= &(&subquery.pushable & observed),
         Action::Correlated { pattern, mode: Mode::Exists(_) | Mode::BindExists(_), .. } => {
-            if let [Step { action: Action::Provider(provider), .. }] = &mut pattern.steps[..] {
+            if let [JoinStep { action: Action::Provider(provider), .. }] = &mut pattern.steps[..] {
                 provider.set_demand(Demand::OneForEachKey);
             }
         }
@@ -143,7 +143,7 @@ fn pass_bindings(step: &mut Step, observed: &Bits) {
     }
 }
 
-fn always_binds(step: &Step) -> bool {
+fn always_binds(step: &JoinStep) -> bool {
     match &step.action {
         Action::Triple(_) | Action::Path(_) | Action::Union(_) => true,
         Action::Provider(provider) => provider.table().is_some() && !step.is_hint,

@@ -5,7 +5,7 @@
 
 use super::Compiler;
 use crate::algebra::rewrite::Optimization;
-use crate::plan::{Action, Join, Step, Triple};
+use crate::plan::{Action, Join, JoinStep, Triple};
 use crate::rows::batch::Var;
 use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::slot::Slot;
@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 32;
 
 impl Compiler<'_> {
     /// Replaces the patterns of one join whose predicate a table of that join binds.
-    pub(super) fn fix_predicates(&mut self, steps: &mut [Step]) {
+    pub(super) fn fix_predicates(&mut self, steps: &mut [JoinStep]) {
         let is_small = steps.len() <= STEPS_MAX.min(self.cx.options.join_steps_max);
         let may_reorder = self.observers.is_empty() && self.each_graph.is_empty();
         if !(is_small && may_reorder && self.cx.setup.site.is_local() && self.optimizes(Optimization::FixedPredicates))
@@ -57,7 +57,7 @@ impl Compiler<'_> {
         let [subject, _, object] = triple.slots;
         let slots = [subject, Slot::Constant(predicate), object];
         self.triples.push(self.triples[triple.number].with_slots(slots));
-        self.owe(size_of::<Step>() + triple.graphs.listed().map_or(0, size_of_val));
+        self.owe(size_of::<JoinStep>() + triple.graphs.listed().map_or(0, size_of_val));
         Triple { number: self.triples.len() - 1, slots, ..triple.clone() }
     }
 
@@ -71,7 +71,7 @@ impl Compiler<'_> {
 }
 
 /// The distinct terms of a variable in a step that is a small table, if all its rows have one.
-fn few_values(step: &Step, var: Var) -> Option<Vec<Id>> {
+fn few_values(step: &JoinStep, var: Var) -> Option<Vec<Id>> {
     let Action::Provider(provider) = &step.action else { return None };
     let rows = provider.table().filter(|rows| (1..=PREDICATES_MAX).contains(&rows.len))?;
     let mut ids = rows.get(var).filter(|ids| !ids.contains(&UNBOUND))?.to_vec();

@@ -9,7 +9,7 @@ use crate::data::site::Site;
 use crate::operators::search::TextSearch;
 use crate::operators::service::{OuterTerm, Service};
 use crate::plan::provider::{Demand, RowProvider};
-use crate::plan::{Action, Join, Node, Step};
+use crate::plan::{Action, Join, Node, JoinStep};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
@@ -174,8 +174,8 @@ fn limit_last_step(join: &mut Join, outside: &Bits, rows: usize) {
         }
     }
     match last {
-        Some((Step { action: Action::Provider(provider), .. }, _)) => provider.set_demand(Demand::Any(rows)),
-        Some((Step { action: Action::Union(branches), .. }, before)) => {
+        Some((JoinStep { action: Action::Provider(provider), .. }, _)) => provider.set_demand(Demand::Any(rows)),
+        Some((JoinStep { action: Action::Union(branches), .. }, before)) => {
             branches.iter_mut().for_each(|branch| limit_last_step(branch, &before, rows));
         }
         _ => {}

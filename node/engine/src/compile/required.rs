@@ -5,7 +5,7 @@ use super::Compiler;
 use super::block::Block;
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
-use crate::plan::{Action, Mode, Step};
+use crate::plan::{Action, Mode, JoinStep};
 use crate::rows::bits::Bits;
 use beam_sparql::algebra::{Element, Expression, Pattern};
 use oxrdf::Variable;
@@ -85,7 +85,7 @@ impl Compiler<'_> {
         let Expression::Not(operand) = condition else { return Ok(()) };
         let Some(("BOUND", [Expression::Variable(variable)])) = operand.as_call() else { return Ok(()) };
         let var = self.var(variable);
-        let always_binds = |step: &Step| {
+        let always_binds = |step: &JoinStep| {
             matches!(step.action, Action::Triple(_) | Action::Path(_) | Action::Union(_))
                 && !step.is_hint
                 && step.binds.contains(var)

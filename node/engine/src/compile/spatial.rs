@@ -10,7 +10,7 @@ use crate::data::site::Site;
 use crate::operators::spatial::{SpatialPattern, Vicinity};
 use crate::plan::expression::{Anchor, Code};
 use crate::plan::nearest::Nearest;
-use crate::plan::{Action, Join, Modifier, Node, Sort, Step, Triple};
+use crate::plan::{Action, Join, Modifier, Node, Sort, JoinStep, Triple};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;
@@ -56,7 +56,7 @@ impl Compiler<'_> {
     }
 
     /// Gives a vicinity to each indexed pattern of a shape, also in unions and among inferred facts. Returns the variables that the steps now mention, too.
-    fn add_vicinity(&mut self, steps: &mut [Step], shape: Var, vicinity: &dyn Fn() -> Vicinity) -> Result<Bits> {
+    fn add_vicinity(&mut self, steps: &mut [JoinStep], shape: Var, vicinity: &dyn Fn() -> Vicinity) -> Result<Bits> {
         self.meter.spend(VISIT_STEPS * steps.len())?;
         let mut all_inputs = Bits::default();
         for step in steps.iter_mut().filter(|step| step.mentions.contains(shape)) {
@@ -153,7 +153,7 @@ fn sides([a, b]: &[Anchor; 2]) -> impl Iterator<Item = (Var, &Anchor)> {
 fn steps_binding(join: &Join, centre: Option<Var>, shape: Var) -> Option<Bits> {
     let mut vars = Bits::from_iter(centre);
     let mut steps = Bits::default();
-    let belongs = |step: &Step, vars: &Bits| match step.action {
+    let belongs = |step: &JoinStep, vars: &Bits| match step.action {
         Action::Filter(_) => !step.mentions.is_empty() && step.mentions.is_subset(vars) && step.after.is_empty(),
         Action::Correlated { .. } | Action::Copy { .. } => false,
         _ => !step.is_hint && step.binds.meets(vars),

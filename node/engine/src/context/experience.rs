@@ -3,7 +3,7 @@
 //! A morsel begins with the experience of the task that has made it, and adds its own. That task takes over what morsels have gained
 //! in their order, and at fixed points. So no decision depends on which thread was faster.
 
-use super::kept::{IndexKey, KeyCount, TableCosts, TableKey, TableState};
+use super::join_cache::{IndexKey, KeyCount, TableCosts, TableKey, TableState};
 use crate::rows::bits::Bits;
 use foldhash::HashMap;
 use std::sync::Arc;

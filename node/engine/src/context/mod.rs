@@ -7,7 +7,7 @@ pub mod count;
 pub mod effort;
 pub mod experience;
 pub mod geometries;
-pub mod kept;
+pub mod join_cache;
 pub mod look_up;
 pub mod measure;
 pub mod release;
@@ -46,7 +46,7 @@ use beam_wire::message::query::Wanted;
 use beam_wire::message::split::Split;
 use beam_wire::{TermId, Version, codec};
 use centre::Centre;
-use kept::Kept;
+use join_cache::JoinCache;
 use measure::Measurements;
 use oxiri::Iri;
 use oxrdf::Variable;
@@ -199,7 +199,7 @@ pub struct State {
     pub reads: Option<Mutex<Reads>>,
     /// The number of facts that were read.
     pub facts: AtomicU64,
-    pub(crate) kept: Kept,
+    pub(crate) kept: JoinCache,
     pub(crate) traversed: Traversed,
     pub(crate) measurements: Measurements,
     blank_prefix: OnceLock<String>,
@@ -255,7 +255,7 @@ impl<'a> Context<'a> {
         let state = State {
             reads: options.reads.take().map(Mutex::new),
             facts: AtomicU64::new(0),
-            kept: Kept::default(),
+            kept: JoinCache::default(),
             traversed: Traversed::new(sizes, resources.shortcuts.hold("its adjacency lists")),
             measurements: Measurements::default(),
             blank_prefix: OnceLock::new(),

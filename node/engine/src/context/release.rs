@@ -6,7 +6,7 @@
 //! - A [`Scan`] is a stream of pages without ids. A function without state turns each page into rows.
 //! - A join reads a scan in *stretches*. A stretch is a stream that ends when a release is due. All that is built on it,
 //!   from buffers to the later steps, has then ended, too.
-//! - What outlives a batch is in [`Kept`](crate::context::kept::Kept), which drops or renumbers each of its fields.
+//! - What outlives a batch is in [`JoinCache`](crate::context::join_cache::JoinCache), which drops or renumbers each of its fields.
 //!
 //! Besides, [`Ids`](crate::Ids) skips the released numbers. A query that asked for the term of one would fail.
 

@@ -5,7 +5,7 @@
 
 use super::effort::Effort;
 use super::experience::Experience;
-use super::kept::{TableKey, TableState};
+use super::join_cache::{TableKey, TableState};
 use super::{Context, Cx};
 use crate::algebra::rewrite::Optimization;
 use crate::limits::lock;

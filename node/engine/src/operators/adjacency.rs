@@ -12,7 +12,7 @@
 use crate::Result;
 use crate::context::Cx;
 use crate::context::changed_keys::ChangedKeys;
-use crate::context::kept::{Index, IndexKey, KeyCount, ListsKey};
+use crate::context::join_cache::{Index, IndexKey, KeyCount, ListsKey};
 use crate::data::indexes::{Indexed, ListScan, Property};
 use crate::limits::lock;
 use crate::limits::tuning::BATCH_ROWS_PER_ADJACENCY_KEY;

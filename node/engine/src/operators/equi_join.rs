@@ -11,11 +11,11 @@ use super::join::Routing;
 use super::join_with;
 use crate::Result;
 use crate::context::Cx;
-use crate::context::kept::{HashTable, Origin, TableKey, TableState};
+use crate::context::join_cache::{HashTable, Origin, TableKey, TableState};
 use crate::context::slices::Slices;
 use crate::context::table::Table;
 use crate::plan::expression::Expression;
-use crate::plan::{Action, Join, Mode, Place, Step};
+use crate::plan::{Action, Join, Mode, JoinCursor, JoinStep};
 use crate::rows::batch::{Batch, KEY, Rows, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, UNBOUND};
@@ -44,8 +44,8 @@ pub struct EquiJoin<'a> {
 
 impl<'a> EquiJoin<'a> {
     /// None unless the chosen step leads to the unbound side of an equality, and would multiply the rows on its way.
-    pub fn at(cx: Cx<'_>, place: Place<'_, 'a>) -> Option<EquiJoin<'a>> {
-        let Place { join, chosen, pending, bound, rows, .. } = place;
+    pub fn at(cx: Cx<'_>, place: JoinCursor<'_, 'a>) -> Option<EquiJoin<'a>> {
+        let JoinCursor { join, chosen, pending, bound, rows, .. } = place;
         let equalities = pending.iter().filter_map(|i| {
             if let Action::Filter(filter) = &join.steps[i].action { filter.equality.as_deref() } else { None }
         });
@@ -96,10 +96,10 @@ impl<'a> EquiJoin<'a> {
 }
 
 /// The pending steps that are connected with some unbound variables, with their filters. None if they cannot run without the batch.
-fn steps_of(cx: Cx<'_>, Place { join, pending, bound, .. }: Place<'_, '_>, vars: &Bits) -> Option<Bits> {
+fn steps_of(cx: Cx<'_>, JoinCursor { join, pending, bound, .. }: JoinCursor<'_, '_>, vars: &Bits) -> Option<Bits> {
     let mut vars = vars.clone();
     let mut steps = Bits::default();
-    let belongs = |step: &Step, vars: &Bits| {
+    let belongs = |step: &JoinStep, vars: &Bits| {
         // A step that only drops rows may as well run for the pairs. Any other one may bind what it mentions.
         let only_drops =
             step.is_hint || matches!(step.action, Action::Filter(_) | Action::Correlated { mode: Mode::Exists(_), .. });
@@ -110,7 +110,7 @@ fn steps_of(cx: Cx<'_>, Place { join, pending, bound, .. }: Place<'_, '_>, vars:
         steps.insert(i);
         vars |= &(&join.steps[i].mentions - bound);
     }
-    let stands_alone = |step: &Step| {
+    let stands_alone = |step: &JoinStep| {
         // The bound variables of a pattern become further keys. A transaction would then conflict with more writes.
         let is_joined = step.triple().is_some() && !cx.has_read_set();
         (is_joined || !step.mentions.meets(bound)) && (&step.after & pending).is_subset(&steps) && !step.is_volatile()

@@ -6,7 +6,7 @@
 
 use crate::Result;
 use crate::context::Cx;
-use crate::context::kept::{HashTable, TableKey, TableState};
+use crate::context::join_cache::{HashTable, TableKey, TableState};
 use crate::context::table::Table;
 use crate::limits::lock;
 use crate::rows::batch::{Batch, Rows};

@@ -17,7 +17,7 @@ use crate::context::release::{Releaser, Stretches};
 use crate::context::split::Confinement;
 use crate::context::streams::coalesce;
 use crate::context::task::HeldBatch;
-use crate::plan::{Action, Consumer, Join, Place, Triple};
+use crate::plan::{Action, Consumer, Join, JoinCursor, Triple};
 use crate::rows::batch::{Batch, Rows, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::UNBOUND;
@@ -353,7 +353,7 @@ impl Join {
         cx.work(cx.task.effort.renew()).await;
 
         let step = &self.steps[chosen];
-        let place = Place { join: self, chosen, pending, bound: &bound, rows: len as f64, needed, consumer };
+        let place = JoinCursor { join: self, chosen, pending, bound: &bound, rows: len as f64, needed, consumer };
         let equi_join = EquiJoin::at(cx, place);
         let is_prefetched = equi_join.is_none() && self.prefetch(cx, chosen, pending, &batch).await?;
         let star = if is_prefetched || equi_join.is_some() { None } else { Star::at(cx, place)? };

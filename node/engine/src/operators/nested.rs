@@ -10,7 +10,7 @@ use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::context::table::Table;
 use crate::limits::memory::Held;
-use crate::plan::{Join, Mode, Step};
+use crate::plan::{Join, Mode, JoinStep};
 use crate::rows::batch::{Batch, Rows, UNDECIDED, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;
@@ -69,7 +69,7 @@ pub fn correlate<'a>(
         let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag).with(UNDECIDED));
         let mut undecided = vec![false; missing];
         let mut waiting = cx.resources.shortcuts.hold("the rows between its steps");
-        if cx.setup.site.lacks_terms() && pattern.steps.iter().any(Step::is_expression) {
+        if cx.setup.site.lacks_terms() && pattern.steps.iter().any(JoinStep::is_expression) {
             rows = of_decided_keys(rows, tag, &mut undecided, &mut waiting).await?.into_rows(cx);
         }
         while (joins || missing > 0)

@@ -15,7 +15,7 @@ use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::limits::tuning::{EXPRESSION, LOCAL_KEY};
 use crate::plan::expression::Code;
-use crate::plan::{Aggregation, Join, Modifier, Node, Sort, Step, Triple};
+use crate::plan::{Aggregation, Join, Modifier, Node, Sort, JoinStep, Triple};
 use crate::rows::batch::{Batch, Rows, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;
@@ -113,7 +113,7 @@ impl<'a> Scan<'a> {
             .filter(|triple| !triple.is_incoming && triple.facts(cx) > goal.rows as f64)?;
         if !cx.setup.site.is_local() {
             let is_star = matches!(input, Node::Join(_))
-                && join.steps.iter().filter_map(Step::triple).all(|other| other.slots[0] == triple.slots[0]);
+                && join.steps.iter().filter_map(JoinStep::triple).all(|other| other.slots[0] == triple.slots[0]);
             let has_long_ties = triple.facts(cx) / triple.distinct(cx, 2) > cx.full_rows() as f64;
             if is_star || has_long_ties {
                 return None;

@@ -11,7 +11,7 @@ use crate::Result;
 use crate::context::Cx;
 use crate::context::experience::JoinId;
 use crate::limits::memory::Held;
-use crate::plan::Place;
+use crate::plan::JoinCursor;
 use crate::rows::batch::{Batch, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::keys::KeySet;
@@ -44,8 +44,8 @@ pub enum Remedy {
 
 impl Remedy {
     /// The remedy for the `first` steps at a place; none if all their rows are needed.
-    pub fn at(place: Place<'_, '_>, first: &Bits, batch: &Batch) -> Option<Remedy> {
-        let Place { join, chosen, pending, bound, .. } = place;
+    pub fn at(place: JoinCursor<'_, '_>, first: &Bits, batch: &Batch) -> Option<Remedy> {
+        let JoinCursor { join, chosen, pending, bound, .. } = place;
         if join.steps[chosen].is_expression() {
             return None;
         }

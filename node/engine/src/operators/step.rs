@@ -7,7 +7,7 @@ use super::provided;
 use crate::Result;
 use crate::context::Cx;
 use crate::context::slices::Slices;
-use crate::plan::{Action, Step};
+use crate::plan::{Action, JoinStep};
 use crate::rows::batch::{Batch, Rows, Var, later};
 use crate::rows::bits::Bits;
 use crate::rows::ids::UNBOUND;
@@ -17,12 +17,12 @@ use beam_wire::TermId;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use oxrdf::Term;
 
-impl Step {
+impl JoinStep {
     pub(super) fn takes_gathered(&self) -> bool {
         matches!(self.action, Action::Triple(_) | Action::Correlated { .. })
     }
 
-    /// As [`Step::run`] for a batch that may have been gathered. It returns usual batches.
+    /// As [`JoinStep::run`] for a batch that may have been gathered. It returns usual batches.
     pub(super) fn run_gathered<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         if !is_gathered(cx, batch.len) {
             self.run(cx, batch, needed)

@@ -8,12 +8,12 @@
 use super::nested::join_with;
 use crate::Result;
 use crate::context::Cx;
-use crate::context::kept::{HashTable, Origin, Runs, Settled, SettledKey, TableKey};
+use crate::context::join_cache::{HashTable, Origin, Runs, Settled, SettledKey, TableKey};
 use crate::context::table::Table;
 use crate::limits::lock;
 use crate::plan::access::Access;
 use crate::plan::cost::call_work;
-use crate::plan::{Modifier, Node, Role, Step, Subquery};
+use crate::plan::{Modifier, Node, Role, JoinStep, Subquery};
 use crate::rows::batch::{Batch, Rows, WEIGHT, later};
 use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, UNBOUND};
@@ -28,7 +28,7 @@ const RUN_ROWS: f64 = 256.0;
 const SETTLED_BYTES: usize = 256;
 
 impl Subquery {
-    pub async fn join<'a>(&'a self, cx: Cx<'a>, step: &'a Step, batch: Batch, needed: Bits) -> Result<Rows<'a>> {
+    pub async fn join<'a>(&'a self, cx: Cx<'a>, step: &'a JoinStep, batch: Batch, needed: Bits) -> Result<Rows<'a>> {
         let on = &batch.vars() & &step.mentions;
         if matches!(self.role, Role::Graphs) && !on.is_empty() {
             return Ok(batch.into_rows(cx));
@@ -57,7 +57,7 @@ impl Subquery {
         Ok(join_with(cx, rows, Table::new(cx, batch, &on), needed))
     }
 
-    fn run<'a>(&'a self, cx: Cx<'a>, step: &'a Step, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
+    fn run<'a>(&'a self, cx: Cx<'a>, step: &'a JoinStep, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
         let vars = vars.clone();
         if self.runs != Runs::AsNeeded && !keys.is_sole {
             return for_each_key(keys, move |key| later(self.settled_rows(cx, step, key)));
@@ -84,7 +84,7 @@ impl Subquery {
     }
 
     /// The rows of the first run for one key.
-    async fn settled_rows<'a>(&'a self, cx: Cx<'a>, step: &'a Step, bindings: Batch) -> Result<Rows<'a>> {
+    async fn settled_rows<'a>(&'a self, cx: Cx<'a>, step: &'a JoinStep, bindings: Batch) -> Result<Rows<'a>> {
         let mut key = SettledKey { step: step.number, bindings: Vec::new() };
         for (var, column) in &bindings.columns {
             key.bindings.push((*var, cx.ids.term_id(column[0])?));

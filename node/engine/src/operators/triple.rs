@@ -9,7 +9,7 @@ use super::gather::{in_parts, is_gathered, note_refusal};
 use super::nested::join_with;
 use crate::Result;
 use crate::context::Cx;
-use crate::context::kept::{HashTable, Index, KeyCount, Origin, TableKey, TableState};
+use crate::context::join_cache::{HashTable, Index, KeyCount, Origin, TableKey, TableState};
 use crate::context::release::Scan;
 use crate::context::streams::coalesce;
 use crate::context::table::Table;

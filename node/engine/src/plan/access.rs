@@ -7,7 +7,7 @@
 
 use super::Triple;
 use super::cost::{call_work, key_work};
-use crate::context::kept::{KeyCount, TableCosts, TableState};
+use crate::context::join_cache::{KeyCount, TableCosts, TableState};
 use crate::context::{Context, Cx};
 use crate::data::site::Site;
 use crate::limits::tuning::{

@@ -4,11 +4,11 @@
 //! to rank the steps, and observed rows soon replace the estimates.
 
 use super::provider::RowProvider;
-use super::{Action, Join, Mode, Modifier, Node, Path, Role, Step, Subquery, Triple};
+use super::{Action, Join, Mode, Modifier, Node, Path, Role, JoinStep, Subquery, Triple};
 use crate::context::Context;
 pub use crate::context::experience::Cost;
 use crate::context::experience::{Choice, Observed};
-use crate::context::kept::TableCosts;
+use crate::context::join_cache::TableCosts;
 use crate::context::statistics::{Counts, FACTS_OF_SUBJECT};
 use crate::data::site::Site;
 use crate::limits::tuning::{
@@ -119,7 +119,7 @@ impl Subquery {
     }
 }
 
-impl Step {
+impl JoinStep {
     pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         let each = |fanout: f64, work: f64| Cost { rows: rows * fanout, work: rows * work };
         let joined = |size: f64| if self.binds.meets(bound) { size.min(SELECTIVITY) } else { size };
@@ -212,7 +212,7 @@ impl Join {
     /// The step to take next, of at least one.
     pub fn choose(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> usize {
         // A filter on ids costs next to nothing, and one that the estimates include belongs to its pattern.
-        let is_free = |step: &Step| matches!(&step.action, Action::Filter(condition) if condition.uses.terms.is_empty() || condition.is_estimated);
+        let is_free = |step: &JoinStep| matches!(&step.action, Action::Filter(condition) if condition.uses.terms.is_empty() || condition.is_estimated);
         if let Some(step) = pending.iter().find(|i| is_free(&self.steps[*i]) && self.steps[*i].is_ready(bound, pending))
         {
             return step;
@@ -239,7 +239,7 @@ impl Join {
     fn without_constants(&self, pending: &Bits) -> Bits {
         let can_wait = |i: usize| {
             let step = &self.steps[i];
-            let is_awaited = |other: &Step| other.mentions.meets(&step.binds) || other.after.contains(i);
+            let is_awaited = |other: &JoinStep| other.mentions.meets(&step.binds) || other.after.contains(i);
             matches!(&step.action, Action::Bind(_, value) if value.uses.vars.is_empty() && !value.uses.volatile)
                 && !pending.without(i).iter().any(|other| is_awaited(&self.steps[other]))
         };

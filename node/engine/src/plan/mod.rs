@@ -12,7 +12,7 @@ pub mod split;
 mod walk;
 
 use crate::context::experience::JoinId;
-use crate::context::kept::{IndexKey, Runs};
+use crate::context::join_cache::{IndexKey, Runs};
 use crate::rows::batch::{Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;
@@ -107,14 +107,14 @@ pub struct Sort {
     pub breaks_ties: bool,
 }
 
-/// Steps that may run in any order in which each is [ready](Step::is_ready).
+/// Steps that may run in any order in which each is [ready](JoinStep::is_ready).
 pub struct Join {
     pub number: usize,
-    pub steps: Vec<Step>,
+    pub steps: Vec<JoinStep>,
     pub mentions: Bits,
     /// Nothing above it holds ids from one batch to the next.
     pub releases: bool,
-    /// One of its steps [is volatile](Step::is_volatile).
+    /// One of its steps [is volatile](JoinStep::is_volatile).
     pub is_volatile: bool,
     pub consumer: Consumer,
     /// What reads its rows ignores how often each comes, so it may [leave rows out](crate::operators::sets), or repeat them.
@@ -167,7 +167,7 @@ pub struct Partial {
 
 /// Where a batch is in a join, when its next step has been chosen.
 #[derive(Clone, Copy)]
-pub struct Place<'p, 'a> {
+pub struct JoinCursor<'p, 'a> {
     pub join: &'a Join,
     pub chosen: usize,
     /// The chosen step is among them.
@@ -180,7 +180,7 @@ pub struct Place<'p, 'a> {
 }
 
 /// Extends, multiplies or drops each row by itself.
-pub struct Step {
+pub struct JoinStep {
     pub number: usize,
     pub action: Action,
     /// The variables that it reads or binds.
@@ -454,7 +454,7 @@ impl Triple {
     }
 }
 
-impl Step {
+impl JoinStep {
     pub fn triple(&self) -> Option<&Triple> {
         if let Action::Triple(triple) = &self.action { Some(triple) } else { None }
     }
@@ -475,7 +475,7 @@ impl Step {
 
     pub fn is_expression(&self) -> bool {
         match &self.action {
-            Action::Part { join, .. } => join.steps.iter().all(Step::is_expression),
+            Action::Part { join, .. } => join.steps.iter().all(JoinStep::is_expression),
             action => matches!(action, Action::Bind(..) | Action::Filter(_)),
         }
     }
@@ -528,7 +528,7 @@ impl Join {
 
     /// If the join is only a UNION, the consumer is that of its first branches, too.
     pub fn set_consumer(&mut self, consumer: Consumer) {
-        if let [Step { action: Action::Union(branches), .. }] = &mut self.steps[..] {
+        if let [JoinStep { action: Action::Union(branches), .. }] = &mut self.steps[..] {
             let of_branch = match consumer {
                 Consumer::Slice { skip, take } => Consumer::Slice { skip: 0, take: skip.saturating_add(take) },
                 ref other => other.clone(),
@@ -540,8 +540,8 @@ impl Join {
 
     /// Its sub-select, if it only computes expressions besides.
     pub fn only_subquery(&self) -> Option<&Node> {
-        let (Step { action: Action::Subquery(subquery), .. }, rest) = self.steps.split_first()? else { return None };
-        rest.iter().all(Step::is_expression).then_some(&subquery.node)
+        let (JoinStep { action: Action::Subquery(subquery), .. }, rest) = self.steps.split_first()? else { return None };
+        rest.iter().all(JoinStep::is_expression).then_some(&subquery.node)
     }
 
     pub fn all(&self) -> Bits {

@@ -1,7 +1,7 @@
 //! Which joins are read as sets, and which of their steps add nothing to such a set.
 
-use super::{Action, Aggregation, Function, Join, Modifier, Node, Place};
-use crate::context::kept::Runs;
+use super::{Action, Aggregation, Function, Join, Modifier, Node, JoinCursor};
+use crate::context::join_cache::Runs;
 use crate::rows::bits::Bits;
 
 impl Node {
@@ -67,11 +67,11 @@ impl Join {
     }
 }
 
-impl Place<'_, '_> {
+impl JoinCursor<'_, '_> {
     /// Some steps, with all pending ones that their unbound variables or their order connect them with. None if one of those
     /// variables is needed: otherwise it only matters whether these steps have a match.
     pub fn only_tested(&self, first: &Bits) -> Option<Bits> {
-        let Place { join, pending, bound, needed, .. } = *self;
+        let JoinCursor { join, pending, bound, needed, .. } = *self;
         let mut steps = first.clone();
         loop {
             let vars = &join.mentioned_by(&steps) - bound;

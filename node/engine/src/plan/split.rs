@@ -4,8 +4,8 @@
 //! ranges together. The same holds for the nodes above it, as long as these never combine rows that differ in the variable: groups
 //! that have it as a key, for example.
 
-use super::{Action, Aggregation, Consumer, Group, Join, Modifier, Node, Role, Step, Triple};
-use crate::context::kept::Runs;
+use super::{Action, Aggregation, Consumer, Group, Join, Modifier, Node, Role, JoinStep, Triple};
+use crate::context::join_cache::Runs;
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 
@@ -145,11 +145,11 @@ impl Join {
 
     /// Whether nothing in it depends on chance, or on which rows come first.
     fn is_same_in_replicas(&self) -> bool {
-        !self.is_volatile && !self.has_observer && self.steps.iter().all(Step::is_same_in_replicas)
+        !self.is_volatile && !self.has_observer && self.steps.iter().all(JoinStep::is_same_in_replicas)
     }
 }
 
-impl Step {
+impl JoinStep {
     fn plain_subquery(&self) -> Option<&Node> {
         match &self.action {
             Action::Subquery(subquery) if matches!(subquery.role, Role::Plain) => Some(&subquery.node),

@@ -1,6 +1,6 @@
 //! Visits the triple patterns of a plan.
 
-use super::{Action, Join, Node, Step, Triple};
+use super::{Action, Join, Node, JoinStep, Triple};
 
 impl Node {
     /// Visits the patterns of its steps. Paths and providers have none.
@@ -18,7 +18,7 @@ impl Join {
     }
 }
 
-impl Step {
+impl JoinStep {
     /// As [`Node::triples`].
     pub fn triples<'a>(&'a self, visit: &mut dyn FnMut(&'a Triple)) {
         match &self.action {

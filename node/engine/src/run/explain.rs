@@ -2,7 +2,7 @@
 
 use crate::compile::Compiled;
 use crate::context::Cx;
-use crate::context::kept::{KeyCount, TableState};
+use crate::context::join_cache::{KeyCount, TableState};
 use crate::context::measure::Measured;
 use crate::limits::lock;
 use crate::limits::meter::Meter;
@@ -14,7 +14,7 @@ use crate::plan::access::{Access, Situation, choose_access};
 use crate::plan::nearest::Nearest;
 use crate::plan::print::Printer;
 use crate::plan::provider::RowProvider;
-use crate::plan::{Action, Join, Mode, Modifier, Node, Place, Step};
+use crate::plan::{Action, Join, Mode, Modifier, Node, JoinCursor, JoinStep};
 use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
 use beam_wire::message::query::Operator;
@@ -181,7 +181,7 @@ impl List<'_> {
             self.traversed |= &expected_steps(cx, join, first, pending, bound, rows)?;
         }
         let is_prefetched = self.traversed.contains(step.number);
-        let place = Place { join, chosen: first, pending, bound, rows, needed, consumer: &join.consumer };
+        let place = JoinCursor { join, chosen: first, pending, bound, rows, needed, consumer: &join.consumer };
         if EquiJoin::at(cx, place).is_some() {
             return Ok(Next { first, others: Bits::default(), accesses: vec![HASH_JOIN] });
         }
@@ -211,7 +211,7 @@ impl List<'_> {
     }
 
     /// Returns the rows that are expected of it.
-    fn step(&mut self, step: &Step, depth: u32, bound: &Bits, rows: f64, needed: &Bits) -> Result<f64> {
+    fn step(&mut self, step: &JoinStep, depth: u32, bound: &Bits, rows: f64, needed: &Bits) -> Result<f64> {
         let printer = &self.printer;
         let label = match &step.action {
             Action::Triple(triple) if triple.objects.is_some() => printer.pattern(triple)? + " in ranges",

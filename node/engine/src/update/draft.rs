@@ -5,7 +5,7 @@
 //!
 //! Queries read the [`Unwritten`] changes while later steps go on. A step copies the changes only if a query still holds them.
 
-use super::{Changes, Large, Plan, StreamedMap, WholeViews, Written, within_deadline};
+use super::{Changes, Large, Plan, StreamedMap, WholeViews, ChangedGraphs, within_deadline};
 use crate::Result;
 use crate::algebra::parse::Update;
 use crate::data::overlay::{Overlay, Planned};
@@ -35,7 +35,7 @@ pub struct Draft {
     reads: Reads,
     /// The reads of the updates that only insert. They are apart, because a weaker level of isolation counts them as those of queries.
     reads_of_inserts: Reads,
-    written: Written,
+    written: ChangedGraphs,
 }
 
 /// The changes of a draft at one moment, with their memory.
@@ -47,7 +47,7 @@ pub struct Unwritten {
 }
 
 /// What continues a draft.
-pub enum Step<'a> {
+pub enum DraftInput<'a> {
     /// The operations of a SPARQL update, with views that may run each WHERE.
     Update(&'a Update, Option<&'a dyn WholeViews>),
     /// Changes of single facts and of patterns, in their order.
@@ -60,7 +60,7 @@ impl Draft {
     /// Plans one more step. All steps that read must get a source of the same version.
     pub fn step<'a>(
         mut self,
-        step: Step<'a>,
+        step: DraftInput<'a>,
         source: &'a dyn Source,
         limits: Limits,
         env: &'a Env,
@@ -68,7 +68,7 @@ impl Draft {
         Box::pin(async move {
             let readable = &Restricted { source, rights: &limits.rights };
             let mut all_written = std::mem::take(&mut self.written);
-            let only_inserts = matches!(step, Step::Update(update, _) if update.only_inserts());
+            let only_inserts = matches!(step, DraftInput::Update(update, _) if update.only_inserts());
             let mut other_reads = std::mem::take(&mut self.reads_of_inserts);
             if only_inserts {
                 std::mem::swap(&mut self.reads, &mut other_reads);
@@ -76,14 +76,14 @@ impl Draft {
             let mut plan = Plan { unrestricted: source, ..self.resume(readable, &limits, env)? };
             let planning = async {
                 match step {
-                    Step::Update(update, views) => {
+                    DraftInput::Update(update, views) => {
                         plan.views = views;
                         plan.memory.include(update.footprint.bytes);
                         limits.settings.record(&mut plan.reads);
                         plan.update(update).await
                     }
-                    Step::Edits(edits) => plan.edit(edits).await,
-                    Step::PrepareToRead => {
+                    DraftInput::Edits(edits) => plan.edit(edits).await,
+                    DraftInput::PrepareToRead => {
                         let graph = GraphPattern::Any;
                         plan.prepare_to_read(Pattern { subject: None, predicate: None, object: None, graph }).await
                     }
@@ -170,7 +170,7 @@ impl Draft {
         *bytes > limits.memory_bytes_max / 3 || planned.deletes.len() + planned.inserts.len() > limits.facts_max / 2
     }
 
-    /// The changes for a query. None unless [`Step::PrepareToRead`] would change nothing.
+    /// The changes for a query. None unless [`DraftInput::PrepareToRead`] would change nothing.
     pub fn unwritten(&self) -> Option<Arc<Unwritten>> {
         let planned = self.planned();
         let is_indexed = planned.index.is_some() || planned.inserts.is_empty();

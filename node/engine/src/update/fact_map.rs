@@ -22,13 +22,13 @@ const BYTES_MAX: usize = 64 << 10;
 pub struct FactMap {
     /// The pattern of WHERE.
     pub pattern: Pattern,
-    deletes: Vec<[Place; 4]>,
-    inserts: Vec<[Place; 4]>,
+    deletes: Vec<[TemplateTerm; 4]>,
+    inserts: Vec<[TemplateTerm; 4]>,
 }
 
 /// A term of a template.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum TemplateTerm {
     Given(TermId),
     Subject,
     Predicate,
@@ -78,12 +78,12 @@ impl FactMap {
         let mut terms = Vec::new();
         let deletes = variables.places(delete, &mut terms)?;
         let inserts = variables.places(insert, &mut terms)?;
-        let place = |term: Option<TermId>, own| term.map_or(own, Place::Given);
+        let place = |term: Option<TermId>, own| term.map_or(own, TemplateTerm::Given);
         let in_default_graph = [
-            place(subject, Place::Subject),
-            place(predicate, Place::Predicate),
-            place(object, Place::Object),
-            Place::Given(TermId::DEFAULT_GRAPH),
+            place(subject, TemplateTerm::Subject),
+            place(predicate, TemplateTerm::Predicate),
+            place(object, TemplateTerm::Object),
+            TemplateTerm::Given(TermId::DEFAULT_GRAPH),
         ];
         // What only other graphs have cannot be deleted from the default graph, so these need not be read.
         let is_default_enough = graph == In::Any && inserts.is_empty() && deletes == [in_default_graph];
@@ -105,7 +105,7 @@ impl FactMap {
     /// The graphs that it may change.
     pub(super) fn written(&self) -> impl Iterator<Item = In> {
         self.deletes.iter().chain(&self.inserts).map(|[.., graph]| match graph {
-            Place::Given(id) => only(*id),
+            TemplateTerm::Given(id) => only(*id),
             _ => In::Any,
         })
     }
@@ -114,11 +114,11 @@ impl FactMap {
     pub fn clears(&self) -> Option<In> {
         let Pattern { subject: None, predicate: None, object: None, graph } = self.pattern else { return None };
         let itself = match graph {
-            In::Named(id) => Place::Given(id),
-            In::Default => Place::Given(TermId::DEFAULT_GRAPH),
-            In::AnyNamed | In::Any => Place::Graph,
+            In::Named(id) => TemplateTerm::Given(id),
+            In::Default => TemplateTerm::Given(TermId::DEFAULT_GRAPH),
+            In::AnyNamed | In::Any => TemplateTerm::Graph,
         };
-        let all = [Place::Subject, Place::Predicate, Place::Object, itself];
+        let all = [TemplateTerm::Subject, TemplateTerm::Predicate, TemplateTerm::Object, itself];
         (self.inserts.is_empty() && self.deletes == [all]).then_some(graph)
     }
 
@@ -155,20 +155,20 @@ impl FactMap {
 
     /// Whether a template names the graph of the settings or of the shapes.
     pub(super) fn names_system_graph(&self) -> bool {
-        self.templates().any(|[.., graph]| matches!(graph, Place::Given(id) if RESERVED.is_system(id)))
+        self.templates().any(|[.., graph]| matches!(graph, TemplateTerm::Given(id) if RESERVED.is_system(id)))
     }
 
-    fn templates(&self) -> impl Iterator<Item = &[Place; 4]> {
+    fn templates(&self) -> impl Iterator<Item = &[TemplateTerm; 4]> {
         self.deletes.iter().chain(&self.inserts)
     }
 
     /// A pattern that matches all facts that a template can make.
-    fn outputs(&self, [subject, predicate, object, graph]: &[Place; 4]) -> Pattern {
-        let given = |place: &Place| if let Place::Given(id) = place { Some(*id) } else { None };
+    fn outputs(&self, [subject, predicate, object, graph]: &[TemplateTerm; 4]) -> Pattern {
+        let given = |place: &TemplateTerm| if let TemplateTerm::Given(id) = place { Some(*id) } else { None };
         let graph = match graph {
-            Place::Given(id) => only(*id),
-            Place::Graph => self.pattern.graph,
-            Place::Subject | Place::Predicate | Place::Object => In::Any,
+            TemplateTerm::Given(id) => only(*id),
+            TemplateTerm::Graph => self.pattern.graph,
+            TemplateTerm::Subject | TemplateTerm::Predicate | TemplateTerm::Object => In::Any,
         };
         Pattern { subject: given(subject), predicate: given(predicate), object: given(object), graph }
     }
@@ -186,15 +186,15 @@ fn overlap(a: Pattern, b: Pattern) -> bool {
 }
 
 /// The fact that a template makes of another one; none if a term is not allowed at its place.
-fn fill(template: &[Place; 4], fact: &Fact) -> Option<Fact> {
+fn fill(template: &[TemplateTerm; 4], fact: &Fact) -> Option<Fact> {
     let [subject, predicate, object, graph] = template.map(|place| match place {
-        Place::Given(id) => id,
-        Place::Subject => fact.subject,
-        Place::Predicate => fact.predicate,
-        Place::Object => fact.object,
-        Place::Graph => fact.graph,
+        TemplateTerm::Given(id) => id,
+        TemplateTerm::Subject => fact.subject,
+        TemplateTerm::Predicate => fact.predicate,
+        TemplateTerm::Object => fact.object,
+        TemplateTerm::Graph => fact.graph,
     });
-    let graph = if graph == RESERVED.default && template[3] != Place::Graph { TermId::DEFAULT_GRAPH } else { graph };
+    let graph = if graph == RESERVED.default && template[3] != TemplateTerm::Graph { TermId::DEFAULT_GRAPH } else { graph };
     let is_node = |id: &TermId| id.is_iri() || id.is_blank();
     let valid = is_node(&subject) && predicate.is_iri() && (graph == TermId::DEFAULT_GRAPH || is_node(&graph));
     valid.then_some(Fact { subject, predicate, object, graph })
@@ -215,13 +215,13 @@ impl Variables<'_> {
     }
 
     /// The places of each triple of a template. Adds its constants to `terms`.
-    fn places(&self, template: &[Quads], terms: &mut Vec<Term>) -> Option<Vec<[Place; 4]>> {
+    fn places(&self, template: &[Quads], terms: &mut Vec<Term>) -> Option<Vec<[TemplateTerm; 4]>> {
         let mut places = Vec::new();
         for Quads { graph, triples } in template {
             let graph = match graph {
-                Some(name) if is_all_graphs(name) => Place::Graph,
+                Some(name) if is_all_graphs(name) => TemplateTerm::Graph,
                 Some(name) if name.as_str() != DEFAULT_GRAPH => self.place(&name.clone().into(), terms)?,
-                _ => Place::Given(TermId::DEFAULT_GRAPH),
+                _ => TemplateTerm::Given(TermId::DEFAULT_GRAPH),
             };
             for triple in triples {
                 let subject = self.place(&triple.subject, terms)?;
@@ -233,12 +233,12 @@ impl Variables<'_> {
     }
 
     /// None for a blank node, a triple term, and a variable that the pattern doesn't bind.
-    fn place(&self, term: &TermPattern, terms: &mut Vec<Term>) -> Option<Place> {
+    fn place(&self, term: &TermPattern, terms: &mut Vec<Term>) -> Option<TemplateTerm> {
         if let TermPattern::Variable(variable) = term {
             let position = self.0.iter().position(|own| *own == Some(variable))?;
-            return Some([Place::Subject, Place::Predicate, Place::Object, Place::Graph][position]);
+            return Some([TemplateTerm::Subject, TemplateTerm::Predicate, TemplateTerm::Object, TemplateTerm::Graph][position]);
         }
         terms.push(constant(term)?);
-        terms.last().map(|term| Place::Given(TermId::of(term)))
+        terms.last().map(|term| TemplateTerm::Given(TermId::of(term)))
     }
 }

@@ -21,16 +21,16 @@ mod draft;
 mod edits;
 mod effect;
 mod fact_map;
-mod kept;
+mod surviving_triples;
 mod load;
 mod solutions;
 mod streamed;
 mod template;
 
-pub use draft::{Draft, Step, Unwritten};
+pub use draft::{Draft, DraftInput, Unwritten};
 pub use edits::edit_reads;
 pub use effect::ChangedFacts;
-pub use kept::ChangesSoFar;
+pub use surviving_triples::ChangesSoFar;
 pub use solutions::WholeViews;
 pub use streamed::{Change, StreamedMap};
 
@@ -181,10 +181,10 @@ struct Plan<'p> {
     streamed: Vec<StreamedMap>,
     reads: Reads,
     /// The graphs that this plan changes, without those of earlier steps.
-    written: Written,
+    written: ChangedGraphs,
 }
 
-type Written = BTreeSet<In>;
+type ChangedGraphs = BTreeSet<In>;
 
 impl<'p> Plan<'p> {
     /// A plan without changes. `source` has only what the limits allow to read.

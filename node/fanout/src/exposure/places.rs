@@ -15,7 +15,7 @@ pub struct PlaceId(u32);
 /// The places of one request.
 #[derive(Debug, Default)]
 pub struct Places {
-    taken: Vec<Place>,
+    taken: Vec<ViewReservation>,
     lost: Vec<Name>,
     /// Another api node has had the request before.
     is_retry: bool,
@@ -25,7 +25,7 @@ pub struct Places {
 }
 
 #[derive(Debug)]
-struct Place {
+struct ViewReservation {
     id: PlaceId,
     view: Name,
     calls: u32,
@@ -42,7 +42,7 @@ impl Places {
         if self.is_exhausted() {
             return None;
         }
-        let fits = |place: &&mut Place| place.is_granted && (shares || place.view == *view);
+        let fits = |place: &&mut ViewReservation| place.is_granted && (shares || place.view == *view);
         if let Some(place) = self.taken.iter_mut().find(fits) {
             place.calls += 1;
             return Some(place.id);
@@ -60,7 +60,7 @@ impl Places {
     pub fn take(&mut self, view: &Name, is_granted: bool) -> PlaceId {
         let id = PlaceId(self.next_id);
         self.next_id += 1;
-        self.taken.push(Place { id, view: view.clone(), calls: 1, is_granted });
+        self.taken.push(ViewReservation { id, view: view.clone(), calls: 1, is_granted });
         id
     }
 

@@ -1,6 +1,5 @@
 //! Asks views for the pieces of a query.
 
-use beam_wire::internal::PeerInternals;
 use super::Lookups;
 use super::traversals::{Neighbours, traverses};
 use crate::exposure::Exposure;

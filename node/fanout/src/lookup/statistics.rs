@@ -41,13 +41,13 @@ pub struct Estimates {
 /// The statistics of all databases, under one limit.
 #[derive(Default)]
 struct Shared {
-    patterns: Known<Pattern, Estimate>,
-    samples: Known<TermId, Arc<[TermId]>>,
+    patterns: StatisticsCache<Pattern, Estimate>,
+    samples: StatisticsCache<TermId, Arc<[TermId]>>,
     missed_indexes: MissedIndexes,
     has_several_databases: AtomicBool,
 }
 
-type Known<K, T> = Mutex<HashMap<(DatabaseId, K), (Learnt, T)>>;
+type StatisticsCache<K, T> = Mutex<HashMap<(DatabaseId, K), (Learnt, T)>>;
 
 /// When a value was learnt.
 #[derive(Clone, Copy)]
@@ -135,7 +135,7 @@ impl Lookups<'_> {
     /// Asks all partitions for what is not known, or was learnt when the database had another size.
     async fn known_or_asked<K: Copy + Eq + Hash, T: Clone + Default, Q: Question>(
         &self,
-        known: &Known<K, T>,
+        known: &StatisticsCache<K, T>,
         known_max: usize,
         keys: Vec<K>,
         question: impl Fn(Vec<K>) -> Q,
@@ -158,7 +158,7 @@ impl Lookups<'_> {
     }
 
     /// What was learnt when the database had about its present size.
-    fn current<K: Eq + Hash, T: Clone>(&self, known: &Known<K, T>, key: K, now: Learnt) -> Option<T> {
+    fn current<K: Eq + Hash, T: Clone>(&self, known: &StatisticsCache<K, T>, key: K, now: Learnt) -> Option<T> {
         let known = known.lock().expect("no holder panics");
         let (then, value) = known.get(&(self.fanout.database(), key))?;
         let is_shared = self.estimates.shared.has_several_databases.load(Ordering::Relaxed);
@@ -167,7 +167,7 @@ impl Lookups<'_> {
         (then.size.abs_diff(now.size) <= tolerance).then(|| value.clone())
     }
 
-    fn keep<K: Eq + Hash, T>(&self, known: &Known<K, T>, known_max: usize, key: K, value: (Learnt, T)) {
+    fn keep<K: Eq + Hash, T>(&self, known: &StatisticsCache<K, T>, known_max: usize, key: K, value: (Learnt, T)) {
         let mut known = known.lock().expect("no holder panics");
         if known.len() >= known_max {
             known.clear();

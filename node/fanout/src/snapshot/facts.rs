@@ -8,7 +8,7 @@ use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::progress::Unfinished;
 use beam_remote::copy::receive::Bootstrap;
 pub use beam_remote::copy::target::FactVersion;
-use beam_remote::copy::target::Target;
+use beam_remote::copy::target::CopyDestination;
 use beam_remote::view::Views;
 use beam_wire::database::{Catalog, DatabaseId};
 use beam_wire::env::Env;
@@ -134,7 +134,7 @@ struct Shared {
     report: Box<dyn Fn(u64) + Send + Sync>,
 }
 
-impl Target for Sink {
+impl CopyDestination for Sink {
     type Error = Infallible;
 
     /// The copy begins as if it had been interrupted before: so it needs no verdict checkpoint.

@@ -12,7 +12,7 @@ use beam_wire::Code;
 use beam_wire::env::{Env, Task};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::io::{self, Write};
+use std::io::{self};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -50,7 +50,7 @@ pub struct Provider {
 #[derive(Default)]
 struct State {
     attempts: u64,
-    known: Option<Arc<Known>>,
+    known: Option<Arc<ProviderMetadata>>,
 }
 
 /// The last time that a request has needed newer keys.
@@ -60,7 +60,7 @@ struct Asked {
     after_attempts: u64,
 }
 
-struct Known {
+struct ProviderMetadata {
     documents: Documents,
     keys: Keys,
 }
@@ -113,7 +113,7 @@ impl Provider {
         Some(Endpoints { authorization: url("authorization_endpoint")?, token: url("token_endpoint")? })
     }
 
-    fn known(&self) -> Option<Arc<Known>> {
+    fn known(&self) -> Option<Arc<ProviderMetadata>> {
         let known = self.state.borrow().known.clone();
         known.filter(|known| self.env.unix_time() < known.documents.fetched.saturating_add(KEPT_FOR))
     }
@@ -148,7 +148,7 @@ impl Follower {
         let mut was_failing = false;
         loop {
             let fetched = self.env.timeout(FETCH_WITHIN, self.fetch()).await;
-            let known = fetched.unwrap_or_else(|_| Err("it does not answer".to_owned())).and_then(Known::of);
+            let known = fetched.unwrap_or_else(|_| Err("it does not answer".to_owned())).and_then(ProviderMetadata::of);
             match &known {
                 Ok(known) => self.save(&known.documents).await,
                 Err(_) if was_failing => {}
@@ -198,7 +198,7 @@ impl Follower {
         let known = match self.env.blocking(move || std::fs::read(copy)).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return,
             Err(error) => Err(error.to_string()),
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| error.to_string()).and_then(Known::of),
+            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| error.to_string()).and_then(ProviderMetadata::of),
         };
         match known {
             Ok(known) => self.state.send_modify(|state| state.known = Some(known)),
@@ -215,9 +215,9 @@ impl Follower {
     }
 }
 
-impl Known {
-    fn of(documents: Documents) -> Result<Arc<Known>, String> {
-        Ok(Arc::new(Known { keys: Keys::of(&documents.keys)?, documents }))
+impl ProviderMetadata {
+    fn of(documents: Documents) -> Result<Arc<ProviderMetadata>, String> {
+        Ok(Arc::new(ProviderMetadata { keys: Keys::of(&documents.keys)?, documents }))
     }
 }
 

@@ -3,7 +3,7 @@
 //! ETags are weak: codings differ, and so may the rows that a LIMIT without ORDER BY takes. Unlike the RFC, `If-Match` accepts them:
 //! they do identify the facts, and those are what a writer wants to protect.
 
-use crate::pipeline::known::{Origin, State};
+use crate::pipeline::settings_cache::{Origin, State};
 use beam_wire::{Epoch, LogIndex, Version};
 use hyper::HeaderMap;
 use hyper::header::HeaderName;

@@ -1,7 +1,7 @@
 //! The text of a result: its version, the prefixes that it uses, and tables whose terms can be pasted into SPARQL.
 
 use super::labels::Labels;
-use crate::pipeline::write::Written;
+use crate::pipeline::write::CommittedWrite;
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::readable::is_invisible;
 use beam_wire::Version;
@@ -38,7 +38,7 @@ pub struct Output<'a> {
 /// What a tool returns.
 pub struct Finished {
     /// Set by a tool that has written.
-    pub written: Option<Written>,
+    pub written: Option<CommittedWrite>,
     pub text: String,
     /// The version that was read or written.
     pub version: Version,

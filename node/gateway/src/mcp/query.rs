@@ -9,7 +9,7 @@ use crate::pipeline::exchange::Exchange;
 use crate::pipeline::read;
 use crate::protocols::sparql;
 use beam_client::Shape;
-use beam_engine::{Request, Written};
+use beam_engine::{Request, SourceText};
 use beam_wire::Position;
 
 pub const TOOL: Tool = Tool {
@@ -39,7 +39,7 @@ async fn run(exchange: &Exchange<'_>, arguments: &Arguments) -> Result<Finished,
 
     let settings = exchange.known.settings(&client, answer.version()).await?;
     let known = visible_prefixes(exchange, &settings);
-    let written = Written::new(text, Request::Query, &known);
+    let written = SourceText::new(text, Request::Query, &known);
     let labels = Labels::new();
     let mut output = Output::new(answer.version(), written.prefixes(), &labels);
 
@@ -82,7 +82,7 @@ pub fn check_local(text: &str) -> Result<(), Problem> {
 
 /// Advice for an invalid text: the declarations that it lacks, as far as the database knows them. Otherwise empty.
 pub async fn missing_prefixes(exchange: &Exchange<'_>, text: &str) -> String {
-    let undeclared = Written::undeclared(text);
+    let undeclared = SourceText::undeclared(text);
     if undeclared.is_empty() {
         return String::new();
     }

@@ -2,7 +2,6 @@
 //!
 //! All of them read one graph, or all of them. So a token with rights on some graphs must name one.
 
-use beam_wire::internal::SubsetInternals;
 use beam_client_core::internal::RevertCalls;
 use beam_client_core::internal::NotUndoneCalls;
 use beam_client_core::internal::NamedLoadCalls;

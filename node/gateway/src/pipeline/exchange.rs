@@ -7,7 +7,7 @@ use crate::http::connection::Connection;
 use crate::http::parameters::Parameters;
 use crate::http::problem::Problem;
 use crate::pipeline::audit::Record;
-use crate::pipeline::known::Known;
+use crate::pipeline::settings_cache::SettingsCache;
 use crate::pipeline::running::Ticket;
 use crate::routes::Route;
 use beam_client::Client;
@@ -27,7 +27,7 @@ pub struct Exchange<'g> {
     /// The client for its database.
     pub cluster: &'g Client,
     pub database: &'g DatabaseName,
-    pub known: &'g Known,
+    pub known: &'g SettingsCache,
     pub ticket: &'g Arc<Ticket>,
     pub connection: &'g Arc<Connection>,
     pub record: &'g Record,

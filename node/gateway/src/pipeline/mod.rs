@@ -8,7 +8,7 @@ pub mod creation;
 pub mod download;
 pub mod exchange;
 pub mod key;
-pub mod known;
+pub mod settings_cache;
 pub mod precondition;
 pub mod read;
 pub mod reserve;

@@ -8,7 +8,7 @@ use crate::http::tag::{Resource, Tags};
 use crate::pipeline::creation;
 use crate::pipeline::download::{self, look_for, term};
 use crate::pipeline::exchange::Exchange;
-use crate::pipeline::known::State;
+use crate::pipeline::settings_cache::State;
 use crate::pipeline::read::is_conditional;
 use beam_wire::command::AccessPath;
 use beam_wire::{Position, TermId, Version};

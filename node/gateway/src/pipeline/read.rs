@@ -6,7 +6,7 @@ use crate::http::problem::Problem;
 use crate::http::tag::{Resource, Tag, Tags, parse_version};
 use crate::pipeline::creation;
 use crate::pipeline::exchange::Exchange;
-use crate::pipeline::known::{Origin, State};
+use crate::pipeline::settings_cache::{Origin, State};
 use crate::rights::Right;
 use beam_wire::time::{When, parse_seconds_or_duration};
 use beam_wire::{Position, Timestamp, Version};

@@ -6,7 +6,6 @@ mod findings;
 mod form;
 mod shapes;
 
-use beam_client_core::internal::StatusCalls;
 use beam_client_core::internal::NamedLoadCalls;
 use beam_client_core::internal::ContextCalls;
 pub use choices::{PARAMETERS, is_rdf_star, literals, odd_terms};

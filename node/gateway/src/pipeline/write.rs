@@ -67,13 +67,13 @@ pub struct Gathered {
 }
 
 /// A write that has succeeded.
-pub struct Written {
+pub struct CommittedWrite {
     pub committed: Committed,
     session: Session,
     is_archived: bool,
 }
 
-impl Written {
+impl CommittedWrite {
     /// Names the version, and says how the headers of the request were honoured.
     pub fn label(&self, mut response: Response) -> Response {
         if self.committed.is_repeat {
@@ -87,7 +87,7 @@ impl Written {
 }
 
 /// Commits a change.
-pub async fn write<'a>(exchange: &'a Exchange<'a>, change: Change<'a>) -> Result<Written, Problem> {
+pub async fn write<'a>(exchange: &'a Exchange<'a>, change: Change<'a>) -> Result<CommittedWrite, Problem> {
     let mut write = check(exchange, &change)?;
     archived::check(exchange).await?;
 
@@ -109,7 +109,7 @@ pub async fn write<'a>(exchange: &'a Exchange<'a>, change: Change<'a>) -> Result
         Box::pin(keep_prefixes(exchange, prefixes)).await;
     }
     let is_archived = archived::wait(exchange, committed.version).await?;
-    Ok(Written { committed, session: write.session, is_archived })
+    Ok(CommittedWrite { committed, session: write.session, is_archived })
 }
 
 /// Checks the role and the headers, before anything is read.

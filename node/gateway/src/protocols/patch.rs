@@ -3,7 +3,6 @@
 //! The whole body is read before anything goes to the log, because a later row may undo an earlier one. A follower of another system
 //! names its source and two positions instead of an idempotency key, and the patch is committed only together with that step.
 
-use beam_client_core::internal::StatusCalls;
 use crate::access::Caller;
 use crate::http::body::{self, Incoming, Response, SizeLimit, empty, json};
 use crate::http::encoding::Coding;

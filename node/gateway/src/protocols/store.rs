@@ -35,7 +35,7 @@ const ALL_QUADS: &str = "SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s
 const DATASET_PARAMETERS: [&str; 5] = ["at", "max-age", "timeout", "output", "file"];
 
 /// What a URL names.
-enum Target {
+enum Resource {
     /// Triples make a new graph, and quads go to the graphs that they name.
     Store,
     /// Triples go to the default graph, and quads to the graphs that they name.
@@ -57,7 +57,7 @@ pub enum Endpoint {
 }
 
 impl Endpoint {
-    fn target(self, exchange: &Exchange<'_>) -> Result<Target, Problem> {
+    fn target(self, exchange: &Exchange<'_>) -> Result<Resource, Problem> {
         if self == Endpoint::Own { target(exchange) } else { fuseki_target(exchange) }
     }
 }
@@ -65,25 +65,25 @@ impl Endpoint {
 /// Answers GET and HEAD.
 pub async fn read(exchange: &Exchange<'_>, endpoint: Endpoint) -> Result<Response, Problem> {
     match endpoint.target(exchange)? {
-        Target::Graph(graph) => read_graph(exchange, graph.as_deref()).await,
-        Target::Union => {
+        Resource::Graph(graph) => read_graph(exchange, graph.as_deref()).await,
+        Resource::Union => {
             let text = format!("CONSTRUCT {{ ?s ?p ?o }} {{ GRAPH <{UNION_GRAPH}> {{ ?s ?p ?o }} }}");
             sparql::query(exchange, &own_statement(&text)).await
         }
-        Target::Dataset if endpoint != Endpoint::Own => read_dataset(exchange).await,
-        Target::Store | Target::Dataset => Err(no_graph()),
+        Resource::Dataset if endpoint != Endpoint::Own => read_dataset(exchange).await,
+        Resource::Store | Resource::Dataset => Err(no_graph()),
     }
 }
 
 /// Answers PUT, POST, PATCH and DELETE.
 pub async fn write(exchange: &Exchange<'_>, endpoint: Endpoint, body: Incoming) -> Result<Response, Problem> {
     let (method, target) = (&exchange.head.method, endpoint.target(exchange)?);
-    let subject = if let Target::Graph(graph) = &target { Subject::Graph(graph.as_deref()) } else { Subject::Database };
+    let subject = if let Resource::Graph(graph) = &target { Subject::Graph(graph.as_deref()) } else { Subject::Database };
     match target {
-        Target::Union => Err(Problem::invalid("the union of the named graphs cannot be written: name one graph")),
+        Resource::Union => Err(Problem::invalid("the union of the named graphs cannot be written: name one graph")),
         _ if endpoint == Endpoint::Patch || patch::is_sent(exchange) => patch::serve(exchange, subject, body).await,
-        Target::Store | Target::Dataset if endpoint == Endpoint::Own && method != Method::POST => Err(no_graph()),
-        Target::Dataset if method == Method::DELETE => Err(Problem::method("GET, HEAD, PUT, POST, PATCH")),
+        Resource::Store | Resource::Dataset if endpoint == Endpoint::Own && method != Method::POST => Err(no_graph()),
+        Resource::Dataset if method == Method::DELETE => Err(Problem::method("GET, HEAD, PUT, POST, PATCH")),
         _ => {
             let mut graphs = Graphs { exchange, target: &target, body: Some(body), uploaded: Uploaded::default() };
             let written = crate::pipeline::write::write(exchange, Change::Facts(subject, &mut graphs)).await?;
@@ -99,15 +99,15 @@ fn no_graph() -> Problem {
     Problem::invalid("name a graph: /store?default or /store?graph=IRI. `beam export` writes all graphs")
 }
 
-fn target(exchange: &Exchange<'_>) -> Result<Target, Problem> {
+fn target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
     let path = exchange.path();
     let direct = (!matches!(path, "/store" | "/store/")).then(|| exchange.url(&path[1..]));
     let parameter = |name| exchange.parameters.one(name);
     let iri = match (direct, parameter("graph")?, parameter("default")?, parameter("dataset")?) {
-        (None, None, None, None) => return Ok(Target::Store),
-        (None, None, None, Some(_)) => return Ok(Target::Dataset),
-        (None, None, Some(_), None) | (None, Some(DEFAULT_GRAPH), None, None) => return Ok(Target::Graph(None)),
-        (None, Some(UNION_GRAPH), None, None) => return Ok(Target::Union),
+        (None, None, None, None) => return Ok(Resource::Store),
+        (None, None, None, Some(_)) => return Ok(Resource::Dataset),
+        (None, None, Some(_), None) | (None, Some(DEFAULT_GRAPH), None, None) => return Ok(Resource::Graph(None)),
+        (None, Some(UNION_GRAPH), None, None) => return Ok(Resource::Union),
         (None, Some(iri), None, None) => iri.to_owned(),
         (Some(iri), None, None, None) => iri,
         _ => {
@@ -116,21 +116,21 @@ fn target(exchange: &Exchange<'_>) -> Result<Target, Problem> {
         }
     };
     check_iri(&iri).map_err(Problem::invalid)?;
-    Ok(Target::Graph(Some(iri)))
+    Ok(Resource::Graph(Some(iri)))
 }
 
-fn fuseki_target(exchange: &Exchange<'_>) -> Result<Target, Problem> {
+fn fuseki_target(exchange: &Exchange<'_>) -> Result<Resource, Problem> {
     match (exchange.parameters.one("graph")?, exchange.parameters.one("default")?) {
         (None, None) => {
             let advice = |problem| Problem::invalid(format!("{problem}, or name a graph with `graph` or `default`"));
             exchange.parameters.only(&[&DATASET_PARAMETERS[..], &upload::PARAMETERS].concat()).map_err(advice)?;
-            Ok(Target::Dataset)
+            Ok(Resource::Dataset)
         }
-        (None, Some(_)) | (Some("default" | DEFAULT_GRAPH), None) => Ok(Target::Graph(None)),
-        (Some("union" | UNION_GRAPH), None) => Ok(Target::Union),
+        (None, Some(_)) | (Some("default" | DEFAULT_GRAPH), None) => Ok(Resource::Graph(None)),
+        (Some("union" | UNION_GRAPH), None) => Ok(Resource::Union),
         (Some(iri), None) => {
             check_iri(iri).map_err(Problem::invalid)?;
-            Ok(Target::Graph(Some(iri.to_owned())))
+            Ok(Resource::Graph(Some(iri.to_owned())))
         }
         (Some(_), Some(_)) => Err(Problem::invalid("the URL names two graphs: use only one of `graph` and `default`")),
     }
@@ -182,7 +182,7 @@ async fn read_dataset(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 /// What a PUT, a POST or a DELETE does to graphs.
 struct Graphs<'e> {
     exchange: &'e Exchange<'e>,
-    target: &'e Target,
+    target: &'e Resource,
     body: Option<Incoming>,
     uploaded: Uploaded,
 }
@@ -214,7 +214,7 @@ impl Graphs<'_> {
     async fn prepare(&mut self, draft: &mut Draft) -> Result<(Destination, bool), Problem> {
         let (exchange, method) = (self.exchange, &self.exchange.head.method);
         match self.target {
-            Target::Graph(iri) => {
+            Resource::Graph(iri) => {
                 let (_, exists) = look_for(exchange, iri.as_deref(), Position::Exact(draft.version)).await?;
                 if method == Method::DELETE && !exists && !draft.is_repeat {
                     return Err(missing(iri.as_deref()));
@@ -225,8 +225,8 @@ impl Graphs<'_> {
                 }
                 Ok((Destination::Graph(graph), !exists))
             }
-            Target::Store => Ok((Destination::Dataset(Some(Term::Iri(new_graph(exchange, draft.id)))), true)),
-            Target::Dataset | Target::Union => {
+            Resource::Store => Ok((Destination::Dataset(Some(Term::Iri(new_graph(exchange, draft.id)))), true)),
+            Resource::Dataset | Resource::Union => {
                 if method == Method::PUT {
                     exchange.caller.require(Right::WriteAll)?;
                     draft.transaction.clear_all();
@@ -257,7 +257,7 @@ impl Graphs<'_> {
         if has_created {
             *response.status_mut() = StatusCode::CREATED;
         }
-        if has_created && matches!(self.target, Target::Store) {
+        if has_created && matches!(self.target, Resource::Store) {
             let location = new_graph(exchange, id).try_into().expect("the gateway's URL is ASCII");
             response.headers_mut().insert(LOCATION, location);
         }

@@ -21,7 +21,7 @@ const STEPS_PER_EXACT_ORDER: usize = 3000;
 
 /// A place on the edge that is walked.
 #[derive(Clone, Copy)]
-enum Place {
+enum EdgePoint {
     /// The end of some edge.
     Vertex(Coord),
     /// Where an edge crosses. Its ends are in the order that has the start of the walk on the left.
@@ -34,7 +34,7 @@ pub(super) struct Contact {
     pub edge: Edge,
     /// The index of the edge's geometry.
     owner: usize,
-    place: Place,
+    place: EdgePoint,
     span: Span,
 }
 
@@ -42,7 +42,7 @@ impl Contact {
     /// Whether the edge lies wholly on the edge that is walked, so that a walk along it would show nothing new.
     pub fn is_covered(&self) -> bool {
         let is_end = |point| point == self.edge.from || point == self.edge.to;
-        matches!((self.place, self.span), (Place::Vertex(start), Span::Until(end)) if is_end(start) && is_end(end))
+        matches!((self.place, self.span), (EdgePoint::Vertex(start), Span::Until(end)) if is_end(start) && is_end(end))
     }
 }
 
@@ -112,7 +112,7 @@ impl<'a> Walker<'a> {
             let (place, span) = meeting(walked, &edge);
             push(&mut self.contacts, Contact { edge, owner, place, span }, budget)?;
             if let Span::Until(end) = span {
-                push(&mut self.contacts, Contact { edge, owner, place: Place::Vertex(end), span: Span::Ends }, budget)?;
+                push(&mut self.contacts, Contact { edge, owner, place: EdgePoint::Vertex(end), span: Span::Ends }, budget)?;
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -135,7 +135,7 @@ impl<'a> Walker<'a> {
             if *next > first && order(walked, self.contacts[first].place, contact.place, meter).is_ne() {
                 break;
             }
-            if let Place::Vertex(vertex) = contact.place {
+            if let EdgePoint::Vertex(vertex) = contact.place {
                 centre = Some(vertex);
             }
             if contact.span != Span::Ends {
@@ -166,36 +166,36 @@ impl<'a> Walker<'a> {
 }
 
 /// Where an edge that touches `walked` first meets it, and for how long.
-fn meeting(walked: &Edge, edge: &Edge) -> (Place, Span) {
+fn meeting(walked: &Edge, edge: &Edge) -> (EdgePoint, Span) {
     let vertex = match (walked.side_of(edge.from), walked.side_of(edge.to)) {
         (Ordering::Equal, Ordering::Equal) => {
             let is_before = |one, other| along(walked, one, other).is_lt();
             let (first, last) = if is_before(edge.from, edge.to) { (edge.from, edge.to) } else { (edge.to, edge.from) };
             let start = if is_before(first, walked.from) { walked.from } else { first };
             let end = if is_before(walked.to, last) { walked.to } else { last };
-            return (Place::Vertex(start), if start == end { Span::Here } else { Span::Until(end) });
+            return (EdgePoint::Vertex(start), if start == end { Span::Here } else { Span::Until(end) });
         }
         (Ordering::Equal, _) => edge.from,
         (_, Ordering::Equal) => edge.to,
         _ => match (edge.side_of(walked.from), edge.side_of(walked.to)) {
             (Ordering::Equal, _) => walked.from,
             (_, Ordering::Equal) => walked.to,
-            (Ordering::Greater, _) => return (Place::Crossing([edge.from, edge.to]), Span::Here),
-            (Ordering::Less, _) => return (Place::Crossing([edge.to, edge.from]), Span::Here),
+            (Ordering::Greater, _) => return (EdgePoint::Crossing([edge.from, edge.to]), Span::Here),
+            (Ordering::Less, _) => return (EdgePoint::Crossing([edge.to, edge.from]), Span::Here),
         },
     };
-    (Place::Vertex(vertex), Span::Here)
+    (EdgePoint::Vertex(vertex), Span::Here)
 }
 
 /// Orders two places along the edge that is walked.
 #[inline]
-fn order(walked: &Edge, one: Place, other: Place, meter: &mut Meter<'_>) -> Ordering {
+fn order(walked: &Edge, one: EdgePoint, other: EdgePoint, meter: &mut Meter<'_>) -> Ordering {
     match (one, other) {
-        (Place::Vertex(one), Place::Vertex(other)) => along(walked, one, other),
-        (Place::Vertex(vertex), Place::Crossing([from, to])) => orientation(from, to, vertex).reverse(),
-        (Place::Crossing([from, to]), Place::Vertex(vertex)) => orientation(from, to, vertex),
-        (Place::Crossing(one), Place::Crossing(other)) if one == other => Ordering::Equal,
-        (Place::Crossing(one), Place::Crossing(other)) => estimate_crossings(walked.from, walked.to, one, other)
+        (EdgePoint::Vertex(one), EdgePoint::Vertex(other)) => along(walked, one, other),
+        (EdgePoint::Vertex(vertex), EdgePoint::Crossing([from, to])) => orientation(from, to, vertex).reverse(),
+        (EdgePoint::Crossing([from, to]), EdgePoint::Vertex(vertex)) => orientation(from, to, vertex),
+        (EdgePoint::Crossing(one), EdgePoint::Crossing(other)) if one == other => Ordering::Equal,
+        (EdgePoint::Crossing(one), EdgePoint::Crossing(other)) => estimate_crossings(walked.from, walked.to, one, other)
             .unwrap_or_else(|| {
                 meter.add(STEPS_PER_EXACT_ORDER);
                 order_crossings(walked.from, walked.to, one, other)

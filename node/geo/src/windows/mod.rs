@@ -10,7 +10,7 @@ pub(crate) mod places;
 #[cfg(test)]
 mod tests;
 
-pub use places::Place;
+pub use places::SystemBoxes;
 
 use crate::sphere::parts::{Part, each_part};
 use crate::sphere::{EARTH_RADIUS, sin_cos, wrap};

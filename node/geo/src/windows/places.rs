@@ -14,24 +14,24 @@ pub(crate) const GRID_STRETCH_MAX: f64 = 1.25;
 
 /// Some boxes, with the [key](crate::System::key) of their system.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Place<T> {
+pub struct SystemBoxes<T> {
     pub system: u32,
     pub boxes: T,
 }
 
 impl Geometry {
     /// The box that an index stores; none if the geometry is empty. It takes linear time.
-    pub fn index_place(&self, budget: &dyn Budget) -> Result<Option<Place<Bounds>>> {
+    pub fn index_place(&self, budget: &dyn Budget) -> Result<Option<SystemBoxes<Bounds>>> {
         let indexed = self.indexed(budget)?;
-        let place = |bounds| Place { system: indexed.system().key(), boxes: self.with_margin(indexed, bounds) };
+        let place = |bounds| SystemBoxes { system: indexed.system().key(), boxes: self.with_margin(indexed, bounds) };
         Ok(indexed.index_bounds().map(place))
     }
 
     /// At most `max` boxes that meet the [stored box](Self::index_place) of every geometry of their system that intersects this one.
-    pub fn search_place(&self, max: usize, budget: &dyn Budget) -> Result<Place<Vec<Bounds>>> {
+    pub fn search_place(&self, max: usize, budget: &dyn Budget) -> Result<SystemBoxes<Vec<Bounds>>> {
         let indexed = self.indexed(budget)?;
         let boxes = indexed.windows(max).into_iter().map(|bounds| self.with_margin(indexed, bounds)).collect();
-        Ok(Place { system: indexed.system().key(), boxes })
+        Ok(SystemBoxes { system: indexed.system().key(), boxes })
     }
 
     /// The same for the geometries whose distance is at most `metres`. None if this geometry is empty or has no place on the earth.
@@ -40,11 +40,11 @@ impl Geometry {
         metres: f64,
         max: usize,
         budget: &dyn Budget,
-    ) -> Result<Option<Place<Vec<Bounds>>>> {
+    ) -> Result<Option<SystemBoxes<Vec<Bounds>>>> {
         let stretch = if self.metres_per_unit().is_some() { GRID_STRETCH_MAX } else { 1.0 };
         let stray = if self.system().is_grid() { 4.0 * STRAY_METRES } else { 0.0 };
         let boxes = self.indexed(budget)?.windows_within(metres * stretch + stray, max);
-        Ok(boxes.map(|boxes| Place { system: 0, boxes }))
+        Ok(boxes.map(|boxes| SystemBoxes { system: 0, boxes }))
     }
 
     /// The geometry in degrees, if it has a place on the earth.

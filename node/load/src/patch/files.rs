@@ -6,7 +6,7 @@ use super::follow::{AtEnd, Batch, Next};
 use super::invalid::broken;
 use super::listing::{Earlier, Entry, Listing, Order, shifts_of};
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use beam_rdf::read::patch::{Block, Changes, Checks, Mark, PatchReader, is_cut_off, is_plain};
+use beam_rdf::read::patch::{Block, Changes, Checks, RowBoundary, PatchReader, is_cut_off, is_plain};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -69,11 +69,11 @@ impl Files {
         }
 
         let (first, mut mark) = match at {
-            Some(at) => (self.find(listing, at)?, Mark { bytes: at.bytes, lines: at.line.saturating_sub(1) }),
+            Some(at) => (self.find(listing, at)?, RowBoundary { bytes: at.bytes, lines: at.line.saturating_sub(1) }),
             None if listing.entries.is_empty() && self.at_end == AtEnd::Wait => {
                 return Ok(Next::Awaited(anyhow!("{path} has no files yet")));
             }
-            None => (0, Mark::default()),
+            None => (0, RowBoundary::default()),
         };
         if let Some(late) = at.and_then(|at| listing.late(first, &at.earlier)) {
             bail!(
@@ -161,7 +161,7 @@ struct OpenFile<'a> {
 
 impl OpenFile<'_> {
     /// Adds the patches after a place to a batch. Returns [`Next::Nothing`] at the end of the file.
-    fn read(&self, mark: Mark, batch: &mut Batch) -> Result<Next> {
+    fn read(&self, mark: RowBoundary, batch: &mut Batch) -> Result<Next> {
         if mark.bytes == self.entry.bytes {
             return Ok(Next::Nothing);
         }
@@ -205,11 +205,11 @@ impl OpenFile<'_> {
     }
 
     /// A compressed or UTF-16 file cannot be read from the middle, so it is one patch.
-    fn read_whole(&self, mark: Mark, batch: &mut Batch) -> Result<Next> {
+    fn read_whole(&self, mark: RowBoundary, batch: &mut Batch) -> Result<Next> {
         let name = self.name();
         ensure!(mark.bytes == 0, "{name} has grown, which only a plain file in UTF-8 may. {HOW_TO_RESTART}");
         let input = self.from(0)?.take(self.entry.bytes);
-        let end = self.position(Mark { bytes: self.entry.bytes, lines: 0 })?;
+        let end = self.position(RowBoundary { bytes: self.entry.bytes, lines: 0 })?;
         let before = batch.changes.savepoint();
         let reader = PatchReader::new(input, &name).map(|reader| reader.with_checks(batch.checks.clone()));
         if let Err(error) = reader.and_then(|mut reader| reader.read_all(&mut batch.changes)) {
@@ -222,14 +222,14 @@ impl OpenFile<'_> {
         Ok(Next::Nothing)
     }
 
-    fn resume(&self, mark: Mark) -> io::Result<PatchReader> {
+    fn resume(&self, mark: RowBoundary) -> io::Result<PatchReader> {
         let reader = PatchReader::resume(self.from(mark.bytes)?, &self.name(), mark);
         Ok(if self.may_grow { reader.growing() } else { reader })
     }
 
     /// As [`OpenFile::resume`], after reading all that comes before the place.
-    fn resume_with_prefixes(&self, mark: Mark) -> Result<PatchReader> {
-        let earlier = PatchReader::resume(self.from(0)?.take(mark.bytes), &self.name(), Mark::default());
+    fn resume_with_prefixes(&self, mark: RowBoundary) -> Result<PatchReader> {
+        let earlier = PatchReader::resume(self.from(0)?.take(mark.bytes), &self.name(), RowBoundary::default());
         // An invalid row before the place was skipped, and reported then.
         let mut earlier = earlier.with_checks(Checks { skip: Some(Arc::new(|_| Ok(()))), ..Checks::default() });
         let mut ignored = Changes::new(MEMORY_BYTES);
@@ -246,7 +246,7 @@ impl OpenFile<'_> {
         Ok(file)
     }
 
-    fn position(&self, mark: Mark) -> io::Result<Position> {
+    fn position(&self, mark: RowBoundary) -> io::Result<Position> {
         Ok(Position {
             file: self.entry.name.clone(),
             line: mark.lines + 1,

@@ -206,7 +206,7 @@ pub struct Feed {
 
 /// A place in a feed.
 #[derive(Serialize, Deserialize)]
-pub struct Place {
+pub struct FeedCursor {
     after: String,
     selection: Selection,
 }
@@ -246,7 +246,7 @@ impl Selection {
 
 impl Feed {
     /// Adds one page to an empty batch. Without a position, the feed begins with all facts, unless the URL names a place.
-    pub async fn read(&self, env: &Env, at: Option<Place>, mut batch: Batch) -> Result<Batch> {
+    pub async fn read(&self, env: &Env, at: Option<FeedCursor>, mut batch: Batch) -> Result<Batch> {
         let selection = Selection::of(&self.server.url);
         at.iter().try_for_each(|at| selection.check(&at.selection))?;
         let after = at.as_ref().map(|at| at.after.clone()).or(after_in(&self.server.url));
@@ -274,7 +274,7 @@ impl Feed {
         read?;
         if at.is_none_or(|at| at.after != next) {
             batch.patches += 1;
-            batch.end_at(&Place { after: next, selection }, patch);
+            batch.end_at(&FeedCursor { after: next, selection }, patch);
         }
         Ok(Batch { next: if is_latest { Next::Nothing } else { Next::More }, ..batch })
     }

@@ -17,12 +17,12 @@ const WRITERS_MAX: usize = 32;
 #[derive(Clone, Default)]
 pub struct Table {
     /// By URL.
-    pub reports: BTreeMap<String, Known>,
+    pub reports: BTreeMap<String, ReceivedReport>,
     pub ownerships: Ownerships,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Known {
+pub struct ReceivedReport {
     pub report: BackupReport,
     received: Timestamp,
     /// The same by the monotonic clock; none if the report was read from the file.
@@ -104,8 +104,8 @@ impl Table {
     }
 
     /// The backup at a URL. A new one has no progress, and falls behind from now on.
-    fn expect(&mut self, url: &str, now: Now) -> &mut Known {
-        self.reports.entry(url.to_owned()).or_insert_with(|| Known {
+    fn expect(&mut self, url: &str, now: Now) -> &mut ReceivedReport {
+        self.reports.entry(url.to_owned()).or_insert_with(|| ReceivedReport {
             report: BackupReport {
                 url: url.to_owned(),
                 writer: 0,
@@ -124,7 +124,7 @@ impl Table {
     }
 }
 
-impl Known {
+impl ReceivedReport {
     pub fn note_drill(&mut self, drill: DrillReport) {
         self.disproved_from = self.report.restorable.map(|period| period.from).filter(|_| drill.outcome.is_err());
         self.drill = Some(drill);
@@ -192,7 +192,7 @@ mod tests {
         table.report(report(Some(1)), WriterActivity::default(), at(5000, 10)).unwrap();
         let known = &table.reports["s3://b"];
         assert_eq!([at(100, 70), at(9000, 70)].map(|now| known.age(now).as_secs()), [60, 60]);
-        let from_file = Known { uptime: None, ..known.clone() };
+        let from_file = ReceivedReport { uptime: None, ..known.clone() };
         assert_eq!([at(100, 70), at(9000, 70)].map(|now| from_file.age(now).as_secs()), [70, 4000]);
     }
 

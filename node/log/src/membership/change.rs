@@ -4,7 +4,7 @@
 //! with a new plan before each. openraft checks once more, when it writes a step, that the members are still those of the
 //! plan: otherwise nothing happens.
 
-use super::members::{self, Candidate, FormerVoters, Health, Known, Precondition, Step, Unanswered};
+use super::members::{self, Candidate, FormerVoters, Health, PlanInput, Precondition, MembershipStep, Unanswered};
 use crate::consensus::group::Group;
 use crate::consensus::layout::Layout;
 use crate::consensus::network::QUICK;
@@ -76,24 +76,24 @@ impl Changes {
                 return Err(CallError::never(Code::Invalid, why.clone()));
             }
             let written = match step {
-                Step::Nothing => {
+                MembershipStep::Nothing => {
                     let index = LogIndex(group.committed().map_or(plan.at.0, |id| id.index));
                     group.hold.release_of(index.0).await;
                     return Ok(Some(LogChangeReply { plan, done: Some(Version { epoch: known.epoch, index }) }));
                 }
-                Step::Wait if group.env.now() >= wait_until => {
+                MembershipStep::Wait if group.env.now() >= wait_until => {
                     return Ok(Some(LogChangeReply { plan, done: None }));
                 }
-                Step::Wait => {
+                MembershipStep::Wait => {
                     group.env.sleep(CHECK_EVERY).await;
                     continue;
                 }
-                Step::Transfer(to) => {
+                MembershipStep::Transfer(to) => {
                     self.transfers.transfer(to).await?;
                     return Ok(None);
                 }
-                Step::Members(change) => self.write_members(&known, change, FormerVoters::Leave).await?,
-                Step::Drain(datacenters) => match group.raft.client_write(LogCommand::Drain { datacenters }).await {
+                MembershipStep::Members(change) => self.write_members(&known, change, FormerVoters::Leave).await?,
+                MembershipStep::Drain(datacenters) => match group.raft.client_write(LogCommand::Drain { datacenters }).await {
                     Ok(_) => true,
                     Err(e) => retryable(e)?,
                 },
@@ -108,7 +108,7 @@ impl Changes {
     /// may succeed.
     pub(super) async fn write_members(
         &self,
-        known: &Known,
+        known: &PlanInput,
         change: members::ChangeMembers,
         former: FormerVoters,
     ) -> Result<bool, CallError> {
@@ -128,7 +128,7 @@ impl Changes {
     }
 
     /// The state of the members, and of the node that a change is about; none if this node does not lead.
-    pub(super) async fn collect(&self, change: Option<&Change>) -> Result<Option<Known>, CallError> {
+    pub(super) async fn collect(&self, change: Option<&Change>) -> Result<Option<PlanInput>, CallError> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         let epoch = readiness.epoch()?;
         let (membership, at, last, leader, matched) = {
@@ -161,7 +161,7 @@ impl Changes {
         };
         let (health, candidate) = futures::future::join(join_all(healths), candidate).await;
         let Layout { preferred, witnesses, read_regions, .. } = group.options.layout();
-        Ok(Some(Known {
+        Ok(Some(PlanInput {
             epoch,
             membership,
             at,

@@ -38,7 +38,7 @@ pub struct Candidate {
 
 /// All that a plan is made from.
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct PlanInput {
     pub epoch: Epoch,
     pub membership: Membership,
     /// The index of the membership.
@@ -68,7 +68,7 @@ pub enum Unanswered {
 
 /// The next step. After each, the leader plans again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum MembershipStep {
     /// Everything is as requested.
     Nothing,
     /// Wait for [`ChangePlan::waits`].
@@ -85,11 +85,11 @@ pub enum Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
     pub plan: ChangePlan,
-    pub step: Step,
+    pub step: MembershipStep,
 }
 
 /// Plans a change.
-pub fn decide(known: &Known, change: &Change) -> Decision {
+pub fn decide(known: &PlanInput, change: &Change) -> Decision {
     let mut draft = Draft::new(known);
     let step = match change {
         Change::Add { node, datacenter } => draft.add(node, datacenter),
@@ -105,7 +105,7 @@ pub fn decide(known: &Known, change: &Change) -> Decision {
 
 /// How to finish a joint change of members whose leader was replaced halfway: forward if a majority of the new voters
 /// responds, else back if a majority of the old ones does.
-pub fn finish(known: &Known) -> Option<(ChangeMembers, FormerVoters)> {
+pub fn finish(known: &PlanInput) -> Option<(ChangeMembers, FormerVoters)> {
     let configs = known.membership.get_joint_config();
     let (Some(old), Some(new)) = (configs.first(), configs.last()) else { return None };
     if configs.len() < 2 {
@@ -122,13 +122,13 @@ pub fn finish(known: &Known) -> Option<(ChangeMembers, FormerVoters)> {
 }
 
 /// Whether a change gives the vote of one node to another, as [`exchange`] does.
-fn is_exchange(known: &Known, old: &BTreeSet<u64>, new: &BTreeSet<u64>) -> bool {
+fn is_exchange(known: &PlanInput, old: &BTreeSet<u64>, new: &BTreeSet<u64>) -> bool {
     let changed = old.symmetric_difference(new).filter_map(|id| known.membership.get_node(id));
     old.len() == new.len() && matches!(Vec::from_iter(changed)[..], [one, other] if one.node != other.node)
 }
 
 /// The change that gives the vote of a dead voter to a learner, if that is safe now.
-pub fn exchange(known: &Known, dead: u64, spare: u64) -> Option<ChangeMembers> {
+pub fn exchange(known: &PlanInput, dead: u64, spare: u64) -> Option<ChangeMembers> {
     let [voters] = &known.membership.get_joint_config()[..] else { return None };
     let LogNode { node, datacenter } = known.membership.get_node(&spare)?;
     // A learner with a second Raft id is replacing its own former one.
@@ -151,7 +151,7 @@ fn quorum(voters: &BTreeSet<u64>) -> Quorum {
     Quorum { voters: voters.len() }
 }
 
-impl Known {
+impl PlanInput {
     fn health(&self, id: u64) -> Health {
         self.health.get(&id).copied().unwrap_or_default()
     }
@@ -195,7 +195,7 @@ impl Known {
 
 /// A plan that is being made.
 struct Draft<'a> {
-    known: &'a Known,
+    known: &'a PlanInput,
     voters: BTreeSet<u64>,
     nodes: BTreeMap<u64, LogNode>,
     drained: BTreeSet<Name>,
@@ -207,7 +207,7 @@ struct Draft<'a> {
 }
 
 impl<'a> Draft<'a> {
-    fn new(known: &'a Known) -> Self {
+    fn new(known: &'a PlanInput) -> Self {
         Self {
             voters: known.membership.get_joint_config().last().cloned().unwrap_or_default(),
             nodes: known.nodes(),
@@ -221,7 +221,7 @@ impl<'a> Draft<'a> {
         }
     }
 
-    fn add(&mut self, node: &Name, datacenter: &Name) -> Result<Step, Impossible> {
+    fn add(&mut self, node: &Name, datacenter: &Name) -> Result<MembershipStep, Impossible> {
         let (node, datacenter) = (node.clone(), datacenter.clone());
         let Candidate { raft_id: new, datacenter: certified, .. } = self.candidate(&node)?.clone();
         if certified != datacenter {
@@ -230,7 +230,7 @@ impl<'a> Draft<'a> {
         let ids = self.known.ids_of(&node);
         if ids.contains(&new) {
             self.notes.push(Note::MemberAlready { node, role: self.role(new), raft_id: new });
-            return Ok(Step::Nothing);
+            return Ok(MembershipStep::Nothing);
         }
         if let Some(old) = ids.first() {
             return Err(Impossible::DiskLost { node, old: *old, new });
@@ -238,10 +238,10 @@ impl<'a> Draft<'a> {
         let member = LogNode { node: node.clone(), datacenter };
         self.nodes.insert(new, member.clone());
         self.notes.push(Note::JoinsAsLearner { node });
-        Ok(Step::Members(ChangeMembers::AddNodes([(new, member)].into())))
+        Ok(MembershipStep::Members(ChangeMembers::AddNodes([(new, member)].into())))
     }
 
-    fn promote(&mut self, nodes: &[Name]) -> Result<Step, Impossible> {
+    fn promote(&mut self, nodes: &[Name]) -> Result<MembershipStep, Impossible> {
         let mut learners = BTreeSet::new();
         for node in nodes {
             let ids = self.known.ids_of(node);
@@ -256,18 +256,18 @@ impl<'a> Draft<'a> {
             };
         }
         if learners.is_empty() {
-            return Ok(Step::Nothing);
+            return Ok(MembershipStep::Nothing);
         }
         learners.iter().try_for_each(|id| self.may_vote(*id))?;
         self.voters.extend(&learners);
         self.check_majorities(&learners)?;
         if !self.have_caught_up(&learners) {
-            return Ok(Step::Wait);
+            return Ok(MembershipStep::Wait);
         }
-        Ok(Step::Members(ChangeMembers::AddVoterIds(learners)))
+        Ok(MembershipStep::Members(ChangeMembers::AddVoterIds(learners)))
     }
 
-    fn remove(&mut self, members: &[MemberName]) -> Result<Step, Impossible> {
+    fn remove(&mut self, members: &[MemberName]) -> Result<MembershipStep, Impossible> {
         let mut ids = BTreeSet::new();
         for MemberName { node, raft_id } in members {
             let mut of_node = self.known.ids_of(node);
@@ -278,7 +278,7 @@ impl<'a> Draft<'a> {
             ids.extend(of_node);
         }
         if ids.is_empty() {
-            return Ok(Step::Nothing);
+            return Ok(MembershipStep::Nothing);
         }
         let voters: BTreeSet<u64> = self.voters.intersection(&ids).copied().collect();
         self.voters.retain(|id| !ids.contains(id));
@@ -288,7 +288,7 @@ impl<'a> Draft<'a> {
         }
         self.notes.push(Note::FilesStay);
         if voters.is_empty() {
-            return Ok(Step::Members(ChangeMembers::RemoveNodes(ids)));
+            return Ok(MembershipStep::Members(ChangeMembers::RemoveNodes(ids)));
         }
         self.check_majorities(&BTreeSet::new())?;
         if ids.contains(&self.known.leader) {
@@ -299,10 +299,10 @@ impl<'a> Draft<'a> {
         if !learners.is_empty() {
             steps.push(ChangeMembers::RemoveNodes(learners));
         }
-        Ok(Step::Members(ChangeMembers::Batch(steps)))
+        Ok(MembershipStep::Members(ChangeMembers::Batch(steps)))
     }
 
-    fn replace(&mut self, node: &Name) -> Result<Step, Impossible> {
+    fn replace(&mut self, node: &Name) -> Result<MembershipStep, Impossible> {
         let Candidate { raft_id: new, datacenter, .. } = self.candidate(node)?.clone();
         let node = node.clone();
         let ids = self.known.ids_of(&node);
@@ -312,7 +312,7 @@ impl<'a> Draft<'a> {
                 return Err(Impossible::NotAMember { node });
             }
             self.notes.push(Note::MemberAlready { node, role: self.role(new), raft_id: new });
-            return Ok(Step::Nothing);
+            return Ok(MembershipStep::Nothing);
         }
         let old_voters: BTreeSet<u64> = self.voters.intersection(&old).copied().collect();
         let member = LogNode { node: node.clone(), datacenter };
@@ -322,7 +322,7 @@ impl<'a> Draft<'a> {
         let learns = ChangeMembers::AddNodes([(new, member)].into());
         if old_voters.is_empty() {
             let leave = ChangeMembers::RemoveNodes(old);
-            return Ok(Step::Members(ChangeMembers::Batch(vec![learns, leave])));
+            return Ok(MembershipStep::Members(ChangeMembers::Batch(vec![learns, leave])));
         }
         self.may_vote(new)?;
         self.voters.retain(|id| !old.contains(id));
@@ -330,20 +330,20 @@ impl<'a> Draft<'a> {
         self.check_majorities(&[new].into())?;
         self.notes.push(Note::Replaces { node, new, old: old.clone() });
         if !learns_already {
-            return Ok(Step::Members(learns));
+            return Ok(MembershipStep::Members(learns));
         }
         if !self.have_caught_up(&[new].into()) {
-            return Ok(Step::Wait);
+            return Ok(MembershipStep::Wait);
         }
         let old_learners: BTreeSet<u64> = old.difference(&old_voters).copied().collect();
         let mut steps = vec![ChangeMembers::AddVoterIds([new].into()), ChangeMembers::RemoveVoters(old_voters)];
         if !old_learners.is_empty() {
             steps.push(ChangeMembers::RemoveNodes(old_learners));
         }
-        Ok(Step::Members(ChangeMembers::Batch(steps)))
+        Ok(MembershipStep::Members(ChangeMembers::Batch(steps)))
     }
 
-    fn lead(&mut self, node: &Name) -> Result<Step, Impossible> {
+    fn lead(&mut self, node: &Name) -> Result<MembershipStep, Impossible> {
         let node = node.clone();
         let ids = self.known.ids_of(&node);
         let Some(id) = ids.iter().copied().find(|id| self.voters.contains(id)) else {
@@ -366,18 +366,18 @@ impl<'a> Draft<'a> {
         }
         if id == self.known.leader {
             self.notes.push(Note::LeaderAlready { node });
-            return Ok(Step::Nothing);
+            return Ok(MembershipStep::Nothing);
         }
         if !self.known.responds(id) {
             return Err(Impossible::Unreachable { node });
         }
         if !self.have_caught_up(&[id].into()) {
-            return Ok(Step::Wait);
+            return Ok(MembershipStep::Wait);
         }
-        Ok(Step::Transfer(id))
+        Ok(MembershipStep::Transfer(id))
     }
 
-    fn drain(&mut self, datacenter: &Name) -> Result<Step, Impossible> {
+    fn drain(&mut self, datacenter: &Name) -> Result<MembershipStep, Impossible> {
         self.has_members(datacenter)?;
         let already = !self.drained.insert(datacenter.clone());
         let drained = self.drained.clone();
@@ -397,30 +397,30 @@ impl<'a> Draft<'a> {
         }
         self.notes.push(Note::DrainedNodesVote);
         if !already {
-            return Ok(Step::Drain(drained));
+            return Ok(MembershipStep::Drain(drained));
         }
         if !leads_there {
-            return Ok(Step::Nothing);
+            return Ok(MembershipStep::Nothing);
         }
         match self.known.transfer_target(&rest, &drained) {
-            Some(to) => Ok(Step::Transfer(to)),
+            Some(to) => Ok(MembershipStep::Transfer(to)),
             None => {
                 self.waits = Some(Wait::NoTargetOutside { leader: self.name(self.known.leader) });
-                Ok(Step::Wait)
+                Ok(MembershipStep::Wait)
             }
         }
     }
 
-    fn undrain(&mut self, datacenter: &Name) -> Result<Step, Impossible> {
+    fn undrain(&mut self, datacenter: &Name) -> Result<MembershipStep, Impossible> {
         if !self.drained.remove(datacenter) {
             self.has_members(datacenter)?;
             self.notes.push(Note::NotDrained { datacenter: datacenter.clone() });
-            return Ok(Step::Nothing);
+            return Ok(MembershipStep::Nothing);
         }
         if self.known.preferred.as_ref() == Some(datacenter) {
             self.notes.push(Note::LeaderReturns { datacenter: datacenter.clone() });
         }
-        Ok(Step::Drain(self.drained.clone()))
+        Ok(MembershipStep::Drain(self.drained.clone()))
     }
 
     /// The node that a change adds or replaces, if that is possible.
@@ -495,17 +495,17 @@ impl<'a> Draft<'a> {
     }
 
     /// The leader is to be removed: another must lead first.
-    fn transfer_first(&mut self) -> Step {
+    fn transfer_first(&mut self) -> MembershipStep {
         self.notes.push(Note::LeaderTransfersFirst { leader: self.name(self.known.leader) });
         let target = |drained| self.known.transfer_target(&self.voters, drained);
         match target(&self.drained).or(target(&BTreeSet::new())) {
             Some(to) => {
                 self.leader = Some(to);
-                Step::Transfer(to)
+                MembershipStep::Transfer(to)
             }
             None => {
                 self.waits = Some(Wait::NoTargetRemains);
-                Step::Wait
+                MembershipStep::Wait
             }
         }
     }
@@ -528,15 +528,15 @@ impl<'a> Draft<'a> {
         if self.voters.contains(&id) { Role::Voter } else { Role::Learner }
     }
 
-    fn decide(mut self, step: Result<Step, Impossible>) -> Decision {
+    fn decide(mut self, step: Result<MembershipStep, Impossible>) -> Decision {
         let (mut step, impossible) = match step {
             Ok(step) => (step, None),
-            Err(why) => (Step::Nothing, Some(why)),
+            Err(why) => (MembershipStep::Nothing, Some(why)),
         };
         // Drained datacenters and the leader may change while another change of members is under way; members may not.
-        if self.known.membership.get_joint_config().len() > 1 && matches!(step, Step::Members(_)) {
+        if self.known.membership.get_joint_config().len() > 1 && matches!(step, MembershipStep::Members(_)) {
             self.waits = Some(Wait::EarlierChange);
-            step = Step::Wait;
+            step = MembershipStep::Wait;
         }
         let voters_before: BTreeSet<u64> = self.known.membership.voter_ids().collect();
         let plan = ChangePlan {
@@ -545,7 +545,7 @@ impl<'a> Draft<'a> {
             after: self.members(&self.nodes, &self.voters),
             drained: self.drained,
             leader: self.leader.and_then(|id| self.nodes.get(&id)).map(|n| n.node.clone()),
-            nothing_to_do: step == Step::Nothing && impossible.is_none(),
+            nothing_to_do: step == MembershipStep::Nothing && impossible.is_none(),
             notes: self.notes,
             warnings: self.warnings,
             waits: self.waits,

@@ -54,7 +54,7 @@ pub(crate) struct Rejoin {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum RejoinStep {
     /// Restart, and archive the log.
     Archive,
     /// Have the node's former Raft id replaced by its present one.
@@ -127,23 +127,23 @@ impl Rejoin {
         let confirm = LogTail { linearizable: true, forwarded: true };
         self.network.ask(&leader.node, &confirm, ANSWER_WITHIN).await?;
         match step {
-            Step::Archive => {
+            RejoinStep::Archive => {
                 let reason = "its disk has an older copy of the log";
                 let permitted = self.remote.begin_repair(&own.node, Action::RebuildLog, reason).await;
                 permitted.map_err(|withheld| CallError::elsewhere(Code::Unavailable, withheld.to_string()))?;
             }
             // A pause protects files, and this node has none.
-            Step::Replace if !*is_recorded && own.last.is_none() => {
+            RejoinStep::Replace if !*is_recorded && own.last.is_none() => {
                 let now = Timestamp::from_unix(self.group.env.unix_time());
                 self.remote.record_repair(Record::new(now, own.node, Action::RebuildLog, "its disk is empty")).await;
                 *is_recorded = true;
             }
-            Step::Replace | Step::Add => {}
+            RejoinStep::Replace | RejoinStep::Add => {}
         }
         match step {
-            Step::Archive => self.archive("outdated").await,
-            Step::Replace => self.replace(&leader.node, &others).await,
-            Step::Add => self.add(&leader.node).await,
+            RejoinStep::Archive => self.archive("outdated").await,
+            RejoinStep::Replace => self.replace(&leader.node, &others).await,
+            RejoinStep::Add => self.add(&leader.node).await,
         }
     }
 
@@ -198,7 +198,7 @@ impl Rejoin {
 }
 
 /// What a node does next, given what it and the leader report.
-fn decide(own: &LogInfoReply, has_lost_data: bool, leader: &LogInfoReply) -> Option<Step> {
+fn decide(own: &LogInfoReply, has_lost_data: bool, leader: &LogInfoReply) -> Option<RejoinStep> {
     // Only `beam log recover` decides about the log of another epoch.
     if own.epoch.is_some() && own.epoch != leader.epoch {
         return None;
@@ -213,23 +213,23 @@ fn decide(own: &LogInfoReply, has_lost_data: bool, leader: &LogInfoReply) -> Opt
         // Without a member in common, this may be the last copy of another log.
         let is_related =
             own.members.iter().any(|mine| leader.members.iter().any(|theirs| theirs.raft_id == mine.raft_id));
-        return (is_current && (is_listed || is_related)).then_some(Step::Archive);
+        return (is_current && (is_listed || is_related)).then_some(RejoinStep::Archive);
     }
-    has_former_id.then_some(Step::Replace)
+    has_former_id.then_some(RejoinStep::Replace)
 }
 
 /// What the node of a read region does where any other waits for an operator.
-fn decide_in_read_region(own: &LogInfoReply, leader: &LogInfoReply) -> Option<Step> {
+fn decide_in_read_region(own: &LogInfoReply, leader: &LogInfoReply) -> Option<RejoinStep> {
     if own.epoch.is_some() && own.epoch != leader.epoch {
-        return (own.epoch < leader.epoch).then_some(Step::Archive);
+        return (own.epoch < leader.epoch).then_some(RejoinStep::Archive);
     }
     decide_as_spare(own, leader)
 }
 
 /// A node with a log that the members do not list was removed by an operator.
-fn decide_as_spare(own: &LogInfoReply, leader: &LogInfoReply) -> Option<Step> {
+fn decide_as_spare(own: &LogInfoReply, leader: &LogInfoReply) -> Option<RejoinStep> {
     let is_listed = leader.members.iter().any(|member| member.node == own.node);
-    (own.last.is_none() && !is_listed).then_some(Step::Add)
+    (own.last.is_none() && !is_listed).then_some(RejoinStep::Add)
 }
 
 /// Another node that is being replaced and responds, unless the replacement of this one has begun, too. Nodes take turns, so that
@@ -275,10 +275,10 @@ mod tests {
         let b = |raft_id, last| node("b", raft_id, last, &[member("a", 1, true)]);
         let table = [
             ("a voter", b(2, Some(50)), false, &voter, None),
-            ("empty", b(9, None), false, &voter, Some(Step::Replace)),
-            ("catching up", b(9, Some(50)), false, &learning, Some(Step::Replace)),
-            ("an older disk", b(2, Some(50)), true, &voter, Some(Step::Archive)),
-            ("a disk from before a replacement", b(7, Some(50)), false, &voter, Some(Step::Archive)),
+            ("empty", b(9, None), false, &voter, Some(RejoinStep::Replace)),
+            ("catching up", b(9, Some(50)), false, &learning, Some(RejoinStep::Replace)),
+            ("an older disk", b(2, Some(50)), true, &voter, Some(RejoinStep::Archive)),
+            ("a disk from before a replacement", b(7, Some(50)), false, &voter, Some(RejoinStep::Archive)),
             ("more than the leader has", b(7, Some(500)), false, &voter, None),
             ("another epoch", LogInfoReply { epoch: Some(Epoch(5)), ..b(7, Some(50)) }, false, &voter, None),
             ("another log", node("b", 7, Some(50), &[member("a", 6, true)]), false, &voter, None),
@@ -295,9 +295,9 @@ mod tests {
         let leader = node("a", 1, Some(100), &[member("a", 1, true)]);
         let recovered = LogInfoReply { epoch: Some(Epoch(5)), ..leader.clone() };
         let (empty, with_log) = (node("b", 9, None, &[]), node("b", 9, Some(50), &[]));
-        assert_eq!(decide_in_read_region(&empty, &leader), Some(Step::Add));
+        assert_eq!(decide_in_read_region(&empty, &leader), Some(RejoinStep::Add));
         assert_eq!(decide_in_read_region(&with_log, &leader), None, "an operator has removed it");
-        assert_eq!(decide_in_read_region(&with_log, &recovered), Some(Step::Archive));
+        assert_eq!(decide_in_read_region(&with_log, &recovered), Some(RejoinStep::Archive));
         assert_eq!(decide_in_read_region(&recovered, &leader), None, "the leader is the superseded one");
     }
 

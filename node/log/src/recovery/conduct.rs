@@ -30,7 +30,7 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 
 /// A completed step of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum RecoveryStep {
     /// The node has saved its order, and restarts.
     Accepted { node: Name },
     /// The node leads the log in a new epoch: writes work again.
@@ -47,7 +47,7 @@ pub enum Step {
     NotPromoted { nodes: Vec<Name>, why: String },
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for RecoveryStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Accepted { node } => write!(f, "{node} restarts to carry out its part"),
@@ -147,24 +147,24 @@ pub async fn carry_out(
     log: &RemoteLog,
     plan: &Plan,
     deadline: Instant,
-    mut report: impl FnMut(Step),
+    mut report: impl FnMut(RecoveryStep),
 ) -> Result<(), CallError> {
     for order in &plan.orders {
         let node = order.node.clone();
         if let RecoverPart::SetAside { .. } = order.part {
             archive(env, log, order, deadline).await?;
-            report(Step::Archived { node });
+            report(RecoveryStep::Archived { node });
             continue;
         }
         send(env, log, order, deadline).await?;
-        report(Step::Accepted { node: node.clone() });
+        report(RecoveryStep::Accepted { node: node.clone() });
         let leads = |status: &LogStatusReply| {
             status.info.epoch == Some(plan.epoch)
                 && status.info.leader.as_ref() == Some(&node)
                 && status.epochs.last().is_some_and(|start| status.info.committed > Some(start.kept))
         };
         wait_until(env, log, &node, deadline, leads).await?;
-        report(Step::EpochBegan { node, epoch: plan.epoch });
+        report(RecoveryStep::EpochBegan { node, epoch: plan.epoch });
     }
     Ok(())
 }
@@ -175,7 +175,7 @@ pub async fn add_voters(
     log: &RemoteLog,
     plan: &Plan,
     patience: Duration,
-    mut report: impl FnMut(Step),
+    mut report: impl FnMut(RecoveryStep),
 ) -> Result<(), CallError> {
     if plan.joining.is_empty() {
         return Ok(());
@@ -187,7 +187,7 @@ pub async fn add_voters(
         if let Some(why) = change(env, &log, &add, patience, &mut report).await? {
             return Err(CallError::never(Code::Rejected, why));
         }
-        report(Step::Added { node: joining.node.clone() });
+        report(RecoveryStep::Added { node: joining.node.clone() });
     }
     let members = log.info(&plan.founder, env.now() + patience).await?.members;
     let nodes = without_spares(&plan.joining, &members, log.network().1.topology());
@@ -196,8 +196,8 @@ pub async fn add_voters(
     }
     let refused = change(env, &log, &Change::Promote { nodes: nodes.clone() }, patience, &mut report).await?;
     report(match refused {
-        None => Step::Promoted { nodes },
-        Some(why) => Step::NotPromoted { nodes, why },
+        None => RecoveryStep::Promoted { nodes },
+        Some(why) => RecoveryStep::NotPromoted { nodes, why },
     });
     Ok(())
 }
@@ -227,7 +227,7 @@ async fn change(
     log: &RemoteLog,
     change: &Change,
     patience: Duration,
-    report: &mut impl FnMut(Step),
+    report: &mut impl FnMut(RecoveryStep),
 ) -> Result<Option<String>, CallError> {
     let (mut deadline, mut waits) = (env.now() + patience, None);
     loop {
@@ -247,7 +247,7 @@ async fn change(
             Ok(reply) => {
                 if let Some(why) = reply.plan.waits.clone().filter(|why| Some(why) != waits.as_ref()) {
                     (deadline, waits) = (env.now() + patience, Some(why.clone()));
-                    report(Step::Waiting { why });
+                    report(RecoveryStep::Waiting { why });
                 }
                 reply.plan.impossible.or(reply.plan.waits).unwrap_or_else(|| "the change is not complete".into())
             }

@@ -11,7 +11,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug)]
-pub enum Step {
+pub enum StoreOperation {
     /// Entries `first..first + count` of a term.
     Append {
         term: u64,
@@ -32,10 +32,10 @@ pub enum Step {
     Purge((u64, u64)),
 }
 
-use Step::*;
+use StoreOperation::*;
 
 /// Segments hold three entries. The steps affect parts of a segment, its end, and several segments.
-pub const SCRIPT: &[Step] = &[
+pub const SCRIPT: &[StoreOperation] = &[
     Vote(1),
     Append { term: 1, first: 0, count: 2 },
     Epoch(1),
@@ -68,7 +68,7 @@ pub struct Model {
 }
 
 impl Model {
-    pub fn step(&mut self, step: Step) {
+    pub fn step(&mut self, step: StoreOperation) {
         match step {
             Append { term, first, count } | Pipeline { term, first, count } => {
                 self.entries.extend((first..first + count).map(|i| id(term, i)));

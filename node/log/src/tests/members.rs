@@ -6,7 +6,7 @@
 //! other commands apply until the next `cluster`. Run with `UPDATE_GOLDENFILES=1` to write the current plans.
 
 use super::name;
-use crate::membership::members::{Candidate, Decision, Health, Known, Step, Unanswered, decide, finish};
+use crate::membership::members::{Candidate, Decision, Health, PlanInput, MembershipStep, Unanswered, decide, finish};
 use crate::types::{LogNode, Membership};
 use beam_remote::testing::stories;
 use beam_wire::ids::{Epoch, LogIndex, Name};
@@ -22,7 +22,7 @@ fn names<T: FromIterator<Name>>(texts: &[String]) -> T {
     texts.iter().map(|text| name(text)).collect()
 }
 
-fn cluster(drawing: &str) -> Known {
+fn cluster(drawing: &str) -> PlanInput {
     let (mut voters, mut nodes, mut health) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
     let mut leader = None;
     for word in drawing.split_whitespace() {
@@ -41,7 +41,7 @@ fn cluster(drawing: &str) -> Known {
         }
         leader.get_or_insert(id);
     }
-    Known {
+    PlanInput {
         epoch: Epoch(1),
         membership: Membership::new(vec![voters], nodes).unwrap(),
         at: 7,
@@ -101,7 +101,7 @@ enum Command {
 
 #[derive(Default)]
 struct Story {
-    known: Option<Known>,
+    known: Option<PlanInput>,
 }
 
 impl goldenscript::Runner for Story {
@@ -177,7 +177,7 @@ fn drawn(members: &[Member]) -> String {
 fn rendered(Decision { plan, step }: Decision) -> String {
     let plan = Plan::from(plan);
     assert_eq!(plan.at, LogIndex(7));
-    assert_eq!(step == Step::Wait, plan.waits.is_some(), "it waits for something: {step:?}");
+    assert_eq!(step == MembershipStep::Wait, plan.waits.is_some(), "it waits for something: {step:?}");
     let mut text = String::new();
     let line = |text: &mut String, what: &str, text_of: &str| writeln!(text, "{what}: {text_of}").unwrap();
     if let Some(why) = &plan.impossible {
@@ -188,13 +188,13 @@ fn rendered(Decision { plan, step }: Decision) -> String {
         line(&mut text, "refused", why);
     }
     match &step {
-        Step::Nothing => line(&mut text, "step", "nothing"),
-        Step::Wait => line(&mut text, "step", &format!("wait: {}", plan.waits.as_ref().unwrap())),
-        Step::Members(change) => {
+        MembershipStep::Nothing => line(&mut text, "step", "nothing"),
+        MembershipStep::Wait => line(&mut text, "step", &format!("wait: {}", plan.waits.as_ref().unwrap())),
+        MembershipStep::Members(change) => {
             line(&mut text, "step", &format!("{change:?}"));
             line(&mut text, "members", &drawn(&plan.after));
         }
-        Step::Drain(datacenters) => {
+        MembershipStep::Drain(datacenters) => {
             let datacenters: Vec<&str> = datacenters.iter().map(Name::as_str).collect();
             line(
                 &mut text,
@@ -202,7 +202,7 @@ fn rendered(Decision { plan, step }: Decision) -> String {
                 &format!("drained: {}", if datacenters.is_empty() { "none".into() } else { datacenters.join(" ") }),
             );
         }
-        Step::Transfer(to) => line(&mut text, "step", &format!("transfer leadership to {to}")),
+        MembershipStep::Transfer(to) => line(&mut text, "step", &format!("transfer leadership to {to}")),
     }
     plan.warnings.iter().for_each(|warning| line(&mut text, "warning", warning));
     plan.notes.iter().for_each(|note| line(&mut text, "note", note));

@@ -156,7 +156,7 @@ impl State {
 
 #[derive(Clone, Copy, Debug)]
 #[allow(dead_code, reason = "all of it is shown in a trace")]
-enum Step {
+enum RaftEvent {
     Elects { node: usize, voters: &'static [usize] },
     Appends { node: usize, voters: u8 },
     Hears { node: usize, term: usize },
@@ -203,7 +203,7 @@ impl Model {
     }
 
     /// The number of states, or the shortest way to a broken promise.
-    fn search(&self) -> Result<usize, (Broken, Vec<Step>)> {
+    fn search(&self) -> Result<usize, (Broken, Vec<RaftEvent>)> {
         let mut seen = HashSet::<State, BuildHasherDefault<QuickHasher>>::default();
         let mut reached = vec![(self.start(), None)];
         let mut next = 0;
@@ -234,7 +234,7 @@ impl Model {
     }
 
     /// What can happen next.
-    fn steps(&self, state: &State) -> Vec<Step> {
+    fn steps(&self, state: &State) -> Vec<RaftEvent> {
         if let Some(step) = self.acknowledgement(state).or_else(|| self.old_read(state)) {
             return vec![step];
         }
@@ -246,61 +246,61 @@ impl Model {
             }
             self.add_messages(state, node, &mut steps);
             if state.nodes[node].log != state.nodes[node].disk {
-                steps.extend([Step::Flushes { node }, Step::Crashes { node }]);
+                steps.extend([RaftEvent::Flushes { node }, RaftEvent::Crashes { node }]);
             }
         }
         if self.mistake == Some(Mistake::RemembersReads) && state.remembered.is_none() {
-            steps.extend(self.read(state).map(|index| Step::Remembers { index }));
+            steps.extend(self.read(state).map(|index| RaftEvent::Remembers { index }));
         }
         steps
     }
 
-    fn acknowledgement(&self, state: &State) -> Option<Step> {
+    fn acknowledgement(&self, state: &State) -> Option<RaftEvent> {
         (0..self.setting.nodes).find_map(|node| {
             let log = state.nodes[node].log;
             if state.acknowledged.starts_with(&log) {
                 return None;
             }
             let entries = self.known(state, node);
-            (!state.acknowledged.starts_with(&log.first(entries))).then_some(Step::Acknowledges { node, entries })
+            (!state.acknowledged.starts_with(&log.first(entries))).then_some(RaftEvent::Acknowledges { node, entries })
         })
     }
 
-    fn old_read(&self, state: &State) -> Option<Step> {
+    fn old_read(&self, state: &State) -> Option<RaftEvent> {
         let index = state.remembered.or_else(|| self.read(state))?;
-        (index as usize + 1 < state.acknowledged.len()).then_some(Step::Reads { index })
+        (index as usize + 1 < state.acknowledged.len()).then_some(RaftEvent::Reads { index })
     }
 
-    fn add_elections(&self, state: &State, node: usize, steps: &mut Vec<Step>) {
+    fn add_elections(&self, state: &State, node: usize, steps: &mut Vec<RaftEvent>) {
         if state.newest_term() < self.setting.terms {
             let log = state.nodes[node].log;
             let elects = |voter: &usize| state.nodes[*voter].log.newness() <= log.newness();
             let majorities = MAJORITIES[usize::from(log.last().voters)].iter();
             let elected = majorities.filter(|voters| voters.contains(&node) && voters.iter().all(elects));
-            steps.extend(elected.map(|voters| Step::Elects { node, voters }));
+            steps.extend(elected.map(|voters| RaftEvent::Elects { node, voters }));
         }
     }
 
     /// The voters change in two steps. The second begins when the first is committed.
-    fn add_appends(&self, state: &State, node: usize, steps: &mut Vec<Step>) {
+    fn add_appends(&self, state: &State, node: usize, steps: &mut Vec<RaftEvent>) {
         let Node { leads, log, .. } = state.nodes[node];
         if leads {
             let voters = log.last().voters;
-            steps.push(Step::Appends { node, voters });
+            steps.push(RaftEvent::Appends { node, voters });
             if voters < self.setting.voters[1] && self.committed(state, node) > log.voters_since() {
-                steps.push(Step::Appends { node, voters: voters + 1 });
+                steps.push(RaftEvent::Appends { node, voters: voters + 1 });
             }
         }
     }
 
-    fn add_messages(&self, state: &State, node: usize, steps: &mut Vec<Step>) {
+    fn add_messages(&self, state: &State, node: usize, steps: &mut Vec<RaftEvent>) {
         let Node { vote, log, has_led, .. } = state.nodes[node];
         for term in (vote.into()..=state.newest_term()).filter(|term| !has_led[*term]) {
             if term > vote.into() {
-                steps.push(Step::Hears { node, term });
+                steps.push(RaftEvent::Hears { node, term });
             }
             if !log.starts_with(&state.sent[term]) {
-                steps.push(Step::Accepts { node, term });
+                steps.push(RaftEvent::Accepts { node, term });
             }
         }
     }
@@ -356,27 +356,27 @@ impl Model {
         Position { vote, leads }
     }
 
-    fn take(&self, mut state: State, step: Step) -> Result<State, Broken> {
+    fn take(&self, mut state: State, step: RaftEvent) -> Result<State, Broken> {
         match step {
-            Step::Elects { node, voters } => self.elect(&mut state, node, voters)?,
-            Step::Appends { node, voters } => {
+            RaftEvent::Elects { node, voters } => self.elect(&mut state, node, voters)?,
+            RaftEvent::Appends { node, voters } => {
                 let node = &mut state.nodes[node];
                 node.log.push(Entry { term: node.vote, voters });
                 state.sent[usize::from(node.vote)] = node.log;
             }
-            Step::Hears { node, term } => self.follow(&mut state, node, term),
-            Step::Accepts { node, term } => self.accept(&mut state, node, term),
-            Step::Flushes { node } => {
+            RaftEvent::Hears { node, term } => self.follow(&mut state, node, term),
+            RaftEvent::Accepts { node, term } => self.accept(&mut state, node, term),
+            RaftEvent::Flushes { node } => {
                 state.nodes[node].disk = state.nodes[node].log;
                 self.report(&mut state, node);
             }
-            Step::Crashes { node } => {
+            RaftEvent::Crashes { node } => {
                 let node = &mut state.nodes[node];
                 (node.leads, node.log) = (false, node.disk);
             }
-            Step::Acknowledges { node, entries } => acknowledge(&mut state, node, entries)?,
-            Step::Reads { .. } => return Err(Broken::Read),
-            Step::Remembers { index } => state.remembered = Some(index),
+            RaftEvent::Acknowledges { node, entries } => acknowledge(&mut state, node, entries)?,
+            RaftEvent::Reads { .. } => return Err(Broken::Read),
+            RaftEvent::Remembers { index } => state.remembered = Some(index),
         }
         Ok(state)
     }
@@ -435,7 +435,7 @@ fn acknowledge(state: &mut State, node: usize, entries: usize) -> Result<(), Bro
 }
 
 /// The steps to a state, and one more.
-fn way(reached: &[(State, Option<(usize, Step)>)], mut to: usize, last: Step) -> Vec<Step> {
+fn way(reached: &[(State, Option<(usize, RaftEvent)>)], mut to: usize, last: RaftEvent) -> Vec<RaftEvent> {
     let mut steps = vec![last];
     while let Some((from, step)) = reached[to].1 {
         steps.push(step);

@@ -63,14 +63,14 @@ pub(super) struct Part {
 
 /// A term of the open batch.
 #[derive(Clone, Copy)]
-struct Known {
+struct BatchTerm {
     number: u32,
     hash: u64,
 }
 
 /// What a word stands for.
 enum Meaning {
-    Known(Known),
+    Known(BatchTerm),
     New(Term),
 }
 
@@ -88,8 +88,8 @@ struct Filler<'a> {
     rules: Rules,
     output: &'a mut Output,
     /// The words of the open batch. Graphs are apart, because the default graph has names that mean something else elsewhere.
-    terms: HashMap<&'a str, Known>,
-    graphs: HashMap<Option<&'a str>, Option<Known>>,
+    terms: HashMap<&'a str, BatchTerm>,
+    graphs: HashMap<Option<&'a str>, Option<BatchTerm>>,
 }
 
 /// An error drops the open batch, but must not cost the files before its own. So those get a batch of their own then.
@@ -150,7 +150,7 @@ impl<'a> Filler<'a> {
         self.graphs.clear();
     }
 
-    /// Adds a fact after the links of its quoted triples. Only the fact counts for a [`Mark`](super::Mark), so that a line is one fact.
+    /// Adds a fact after the links of its quoted triples. Only the fact counts for a [`FactPosition`](super::FactPosition), so that a line is one fact.
     fn add(&mut self, found: Result<(Quad, Vec<Quad>), ReadError>) {
         let added = found.and_then(|(quad, links)| {
             links.into_iter().try_for_each(|link| self.add_quad(link, None))?;
@@ -252,8 +252,8 @@ impl<'a> Filler<'a> {
 }
 
 impl Filled {
-    fn add_term(&mut self, term: Term) -> Known {
-        Known { hash: hash_term(&term), number: self.builder.number_of(term) }
+    fn add_term(&mut self, term: Term) -> BatchTerm {
+        BatchTerm { hash: hash_term(&term), number: self.builder.number_of(term) }
     }
 
     /// Notes that the next fact is from this file.

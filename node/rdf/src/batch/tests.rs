@@ -56,7 +56,7 @@ fn invalid_lines_are_skipped_and_reported() {
 fn facts_of_an_earlier_load_are_recognised() {
     let text =
         |corrected: &str| -> String { (0..25).map(|n| if n == 17 { corrected.to_owned() } else { line(n) }).collect() };
-    let Mark { facts, hash, sample, .. } = of(text("oops\n"), 10).next().unwrap().unwrap().end;
+    let FactPosition { facts, hash, sample, .. } = of(text("oops\n"), 10).next().unwrap().unwrap().end;
     assert_eq!((facts, &sample.fact[2]), (10, &Term::string("0")));
     let mut corrected = of(text(&line(17)), 10);
     assert_eq!(corrected.skip_to(facts, &hash), Ok(true));

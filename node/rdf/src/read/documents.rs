@@ -68,7 +68,7 @@ pub(super) struct Documents {
     labels: Arc<Labels>,
     progress: Progress,
     /// The members that are not read yet, the next one last.
-    waiting: Vec<(Place, Member)>,
+    waiting: Vec<(FileLocation, Member)>,
     /// All members so far, among which a document may find its context.
     catalog: Arc<Catalog>,
     /// None until an archive is found.
@@ -83,7 +83,7 @@ pub(super) struct Documents {
 
 /// Where in a file some bytes are.
 #[derive(Clone, Default)]
-struct Place {
+struct FileLocation {
     /// The path through its archives, which begins with `/`. It is empty for the file itself.
     member: String,
     layers: usize,
@@ -130,7 +130,7 @@ impl Documents {
     }
 
     fn first(&mut self, input: Input) -> Result<Document, ReadError> {
-        let place = Place::default();
+        let place = FileLocation::default();
         match self.unpack_file(input).map_err(|error| self.failed(&place, &error))? {
             Unpacked::Text(text) => self.whole_file(text),
             Unpacked::Archive => self.next()?.ok_or_else(|| {
@@ -167,15 +167,15 @@ impl Documents {
                 if archive::is_zip(&first) {
                     self.limits = Some(Limits::new(file.metadata()?.len()));
                     return self
-                        .enter(Box::new(self.progress.count(file)), &Place { member: String::new(), layers: 1 });
+                        .enter(Box::new(self.progress.count(file)), &FileLocation { member: String::new(), layers: 1 });
                 }
                 Box::new(file)
             }
         };
-        self.unpack(Box::new(self.progress.count(stream)), Place::default())
+        self.unpack(Box::new(self.progress.count(stream)), FileLocation::default())
     }
 
-    fn unpack(&mut self, mut bytes: Box<dyn Read + Send>, mut place: Place) -> io::Result<Unpacked> {
+    fn unpack(&mut self, mut bytes: Box<dyn Read + Send>, mut place: FileLocation) -> io::Result<Unpacked> {
         loop {
             let (first, input) = peek(bytes, MAGIC_BYTES)?;
             let compression = Compression::of_bytes(&first);
@@ -224,9 +224,9 @@ impl Documents {
         }
     }
 
-    fn enter(&mut self, archive: Box<dyn Seekable>, place: &Place) -> io::Result<Unpacked> {
+    fn enter(&mut self, archive: Box<dyn Seekable>, place: &FileLocation) -> io::Result<Unpacked> {
         let members = archive::members(archive, self.limits.as_mut().expect("the first archive has set them"))?;
-        let placed = |member: Member| (Place { member: format!("{}/{}", place.member, member.name), ..*place }, member);
+        let placed = |member: Member| (FileLocation { member: format!("{}/{}", place.member, member.name), ..*place }, member);
         let members = Vec::from_iter(members.into_iter().rev().map(placed));
         self.catalog.add(members.iter().map(|(place, member)| (place.member.as_str(), member)));
         self.waiting.extend(members);
@@ -235,7 +235,7 @@ impl Documents {
 
     /// The document of a file that is no archive.
     fn whole_file(&self, text: Box<dyn Read + Send>) -> Result<Document, ReadError> {
-        let place = Place::default();
+        let place = FileLocation::default();
         if let Some(format) = self.options.format {
             return self.document(&place, text, format, Evidence::Name);
         }
@@ -305,7 +305,7 @@ impl Documents {
     }
 
     /// The document of a member. None for an archive, and for a file that is no RDF.
-    fn member(&mut self, place: &Place, member: &Member) -> Result<Option<Document>, ReadError> {
+    fn member(&mut self, place: &FileLocation, member: &Member) -> Result<Option<Document>, ReadError> {
         let (name, extension) = (self.name(place), extension(&member.name));
         // Most files that end in `.xml` are no RDF, such as the catalog beside an ontology.
         let named = Format::of_input(Path::new(&member.name)).filter(|_| extension != "xml");
@@ -346,7 +346,7 @@ impl Documents {
 
     fn document(
         &self,
-        place: &Place,
+        place: &FileLocation,
         text: Box<dyn Read + Send>,
         format: Format,
         evidence: Evidence,
@@ -402,7 +402,7 @@ impl Documents {
     }
 
     /// Where a document of JSON-LD finds its contexts.
-    fn contexts(&self, place: &Place, base: Option<&str>, budget: &Budget) -> jsonld::Sources {
+    fn contexts(&self, place: &FileLocation, base: Option<&str>, budget: &Budget) -> jsonld::Sources {
         let sources = jsonld::Sources::new(&self.options, base, &self.file, budget);
         match &self.path {
             _ if !place.member.is_empty() => {
@@ -424,11 +424,11 @@ impl Documents {
         }
     }
 
-    fn name(&self, place: &Place) -> String {
+    fn name(&self, place: &FileLocation) -> String {
         format!("{}{}", self.file, place.member)
     }
 
-    fn failed(&self, place: &Place, error: &io::Error) -> ReadError {
+    fn failed(&self, place: &FileLocation, error: &io::Error) -> ReadError {
         if error.kind() == io::ErrorKind::QuotaExceeded {
             self.allowance.note_exceeded();
         }

@@ -22,7 +22,7 @@ pub(super) use sources::Sources;
 pub use sources::{Contexts, Neighbours, StoredContexts, check_context};
 
 use super::budget::Budget;
-use super::text::{Place, Text};
+use super::text::{LineAndColumn, Text};
 use super::{Found, Invalid, OddTerms, PART_BYTES, Parser, Progress, too_large};
 use crate::repair::without_lone_surrogates;
 use beam_wire::env::Size;
@@ -48,7 +48,7 @@ pub(super) struct JsonLd {
     /// How many of those nodes were read.
     done: usize,
     /// The last offset whose place was needed, and that place.
-    cursor: (usize, Place),
+    cursor: (usize, LineAndColumn),
     /// Whether any fact was found, valid or not.
     has_rdf: bool,
     /// Other documents come with this one, so it may be only their context.
@@ -71,7 +71,7 @@ impl JsonLd {
             outline: Outline::default(),
             around: None,
             done: 0,
-            cursor: (0, Place::START),
+            cursor: (0, LineAndColumn::START),
             has_rdf: false,
         }
     }
@@ -171,9 +171,9 @@ impl JsonLd {
     }
 
     /// Ascending offsets take one pass over the text. No offset lies within a line end.
-    fn place(&mut self, at: u32) -> Place {
+    fn place(&mut self, at: u32) -> LineAndColumn {
         let at = at as usize;
-        let (from, place) = if at < self.cursor.0 { (0, Place::START) } else { self.cursor };
+        let (from, place) = if at < self.cursor.0 { (0, LineAndColumn::START) } else { self.cursor };
         self.cursor = (at, place.at(&self.text[from..], at - from));
         self.cursor.1
     }

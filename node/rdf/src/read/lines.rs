@@ -2,7 +2,7 @@
 
 use super::odd_terms::{ADVICE, OddTerms, READ_LENIENTLY};
 use super::spelling::respelled;
-use super::text::{Place, Text};
+use super::text::{LineAndColumn, Text};
 use super::{CHUNK_BYTES, EXCERPT_BYTES, Found, Invalid, Options, PART_BYTES, Parser, Quad, ReadError, Source};
 use super::{admit, check, check_size, nesting, plain, too_large};
 use crate::{convert, star};
@@ -174,7 +174,7 @@ impl<'t> Line<'t> {
         }
         // Joined files have byte-order marks within.
         let line = self.text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(self.text);
-        let place = |column| Place { line: self.number, column };
+        let place = |column| LineAndColumn { line: self.number, column };
         let (column, message) = match parse_line(&RdfParser::from_format(self.format), line, sizes) {
             Ok(quads) => return quads.into_iter().for_each(|quad| each(Ok(quad))),
             Err(error) => error,

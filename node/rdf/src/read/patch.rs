@@ -19,7 +19,7 @@ mod tokens;
 
 pub use changes::{Changes, Savepoint, Selection, Totals};
 pub use checks::{Checks, GraphCheck, Skip};
-pub use tokens::Mark;
+pub use tokens::RowBoundary;
 
 use super::{Allowance, Encoding, Quad, ReadError, compression, encoding, fact_too_large, failure};
 use crate::format::Compression;
@@ -82,7 +82,7 @@ pub struct PatchReader {
     /// The line on which the current row begins.
     row_line: u64,
     /// The end of the last complete block.
-    mark: Mark,
+    mark: RowBoundary,
 }
 
 /// What [`PatchReader::read_block`] has found.
@@ -162,16 +162,16 @@ impl PatchReader {
                 encoding::decoded(BufReader::new(bytes), encoding, false)
             })
             .map_err(|error| failure(name, format!("reading failed: {error}")))?;
-        Ok(PatchReader::of_text(text, name, Mark::default(), allowance))
+        Ok(PatchReader::of_text(text, name, RowBoundary::default(), allowance))
     }
 
     /// Reads the rest of a [plain](is_plain) file, from a place that [`PatchReader::mark`] has returned. The input begins there.
     /// Prefixes that were declared before that place are unknown.
-    pub fn resume(input: impl Read + Send + 'static, file: &str, mark: Mark) -> PatchReader {
+    pub fn resume(input: impl Read + Send + 'static, file: &str, mark: RowBoundary) -> PatchReader {
         PatchReader::of_text(Box::new(input), file, mark, Allowance::of_file())
     }
 
-    fn of_text(text: Box<dyn Read + Send>, file: &str, mark: Mark, allowance: Allowance) -> PatchReader {
+    fn of_text(text: Box<dyn Read + Send>, file: &str, mark: RowBoundary, allowance: Allowance) -> PatchReader {
         PatchReader {
             file: file.to_owned(),
             tokens: Tokens::new(text, mark, allowance.clone()),
@@ -208,7 +208,7 @@ impl PatchReader {
     }
 
     /// The end of the last complete block.
-    pub fn mark(&self) -> Mark {
+    pub fn mark(&self) -> RowBoundary {
         self.mark
     }
 

@@ -4,7 +4,7 @@
 
 use super::budget::{Budget, FACT_BYTES};
 use super::labels::written_blank;
-use super::text::{Place, Text};
+use super::text::{LineAndColumn, Text};
 use super::{Found, Invalid, PART_BYTES, Parser, Quad, check_size, too_large};
 use crate::convert::beginning;
 use beam_wire::command::Builder;
@@ -24,7 +24,7 @@ pub(super) struct RdfJson {
     /// Where the last event begins and ends.
     event: (usize, usize),
     /// The last offset whose place was needed, and that place.
-    cursor: (usize, Place),
+    cursor: (usize, LineAndColumn),
     level: Level,
     subject: String,
     predicate: String,
@@ -76,7 +76,7 @@ impl RdfJson {
             text: Vec::new(),
             parser: LowLevelJsonParser::new(),
             event: (0, 0),
-            cursor: (0, Place::START),
+            cursor: (0, LineAndColumn::START),
             level: Level::Start,
             subject: String::new(),
             predicate: String::new(),
@@ -216,14 +216,14 @@ impl RdfJson {
     }
 
     /// The place of the last event.
-    fn place(&mut self) -> Place {
+    fn place(&mut self) -> LineAndColumn {
         let (from, place) = self.cursor;
         self.cursor = (self.event.0, place.at(&self.text[from..], self.event.0 - from));
         self.cursor.1
     }
 
     fn fatal(&self, message: String) -> Invalid {
-        Invalid::fatal(Some(Place::START.at(&self.text, self.event.0)), message)
+        Invalid::fatal(Some(LineAndColumn::START.at(&self.text, self.event.0)), message)
     }
 }
 

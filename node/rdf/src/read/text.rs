@@ -5,18 +5,18 @@ use std::io::{self, Read};
 
 /// A place in a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct LineAndColumn {
     /// Counted from 1.
     pub line: u64,
     /// In characters, counted from 1.
     pub column: u64,
 }
 
-impl Place {
-    pub(super) const START: Place = Place { line: 1, column: 1 };
+impl LineAndColumn {
+    pub(super) const START: LineAndColumn = LineAndColumn { line: 1, column: 1 };
 
     /// The place after this text. As for the parsers, `\n`, `\r\n` and `\r` end a line. After a `\r` at the end, `\n` is expected.
-    pub(super) fn after(self, text: &[u8]) -> Place {
+    pub(super) fn after(self, text: &[u8]) -> LineAndColumn {
         let feeds = memchr::memchr_iter(b'\n', text).count();
         let returns = match memchr::memchr(b'\r', text).is_some() {
             true => text.windows(2).filter(|two| two[0] == b'\r' && two[1] != b'\n').count(),
@@ -26,15 +26,15 @@ impl Place {
         // Continuation bytes of UTF-8 are no characters.
         let characters = text[last.map_or(0, |at| at + 1)..].iter().filter(|c| !matches!(c, 0x80..0xc0)).count() as u64;
         let column = if last.is_some() { 1 } else { self.column };
-        Place { line: self.line + (feeds + returns) as u64, column: column + characters }
+        LineAndColumn { line: self.line + (feeds + returns) as u64, column: column + characters }
     }
 
     /// The place of a byte of a text. That byte shows whether a `\r` before it has ended a line.
-    pub(super) fn at(self, text: &[u8], offset: usize) -> Place {
+    pub(super) fn at(self, text: &[u8], offset: usize) -> LineAndColumn {
         let (before, rest) = text.split_at(offset);
         let place = self.after(before);
         let has_ended = before.ends_with(b"\r") && rest.first().is_some_and(|next| *next != b'\n');
-        Place { line: place.line + u64::from(has_ended), ..place }
+        LineAndColumn { line: place.line + u64::from(has_ended), ..place }
     }
 }
 
@@ -45,14 +45,14 @@ pub(super) struct Text {
     /// How much of the buffer was passed.
     passed: usize,
     /// Of the first byte after that.
-    place: Place,
+    place: LineAndColumn,
     ended: bool,
     failed: Option<io::Error>,
 }
 
 impl Text {
     pub(super) fn new(input: Box<dyn Read + Send>) -> Text {
-        Text { input, buffer: Vec::new(), passed: 0, place: Place::START, ended: false, failed: None }
+        Text { input, buffer: Vec::new(), passed: 0, place: LineAndColumn::START, ended: false, failed: None }
     }
 
     /// Reads until `count` bytes are here, or there are no more.
@@ -77,7 +77,7 @@ impl Text {
         self.buffer
     }
 
-    pub(super) fn place(&self) -> Place {
+    pub(super) fn place(&self) -> LineAndColumn {
         self.place
     }
 
@@ -128,9 +128,9 @@ mod tests {
     #[test]
     fn lines_are_counted_whatever_ends_them() {
         for text in ["a\nb\ncé", "a\r\nb\r\ncé", "a\rb\rcé", "\n\rcé"] {
-            assert_eq!(Place::START.after(text.as_bytes()), Place { line: 3, column: 3 }, "{text:?}");
+            assert_eq!(LineAndColumn::START.after(text.as_bytes()), LineAndColumn { line: 3, column: 3 }, "{text:?}");
         }
-        assert_eq!(Place { line: 7, column: 4 }.after(b"ab"), Place { line: 7, column: 6 });
+        assert_eq!(LineAndColumn { line: 7, column: 4 }.after(b"ab"), LineAndColumn { line: 7, column: 6 });
     }
 
     #[test]
@@ -145,11 +145,11 @@ mod tests {
         text.fill(100);
         assert!(text.has_ended() && text.has_failed());
         text.pass(4);
-        assert_eq!((text.bytes(), text.place()), (&b"two"[..], Place { line: 2, column: 1 }));
+        assert_eq!((text.bytes(), text.place()), (&b"two"[..], LineAndColumn { line: 2, column: 1 }));
         let error = text.end::<()>().unwrap_err();
         assert_eq!(
             (error.place, error.message.as_str()),
-            (Some(Place { line: 2, column: 4 }), "reading failed: the disk is gone")
+            (Some(LineAndColumn { line: 2, column: 4 }), "reading failed: the disk is gone")
         );
     }
 }

@@ -11,7 +11,7 @@ use super::odd_terms::{ADVICE, OddTerms, READ_LENIENTLY};
 use super::shape::{Declared, PREFIX_BYTES, Shape};
 use super::spelling::respelled;
 use super::statements::{Graph, Statements, remove_dot_segments};
-use super::text::{Place, Text};
+use super::text::{LineAndColumn, Text};
 use super::unnamed::Unnamed;
 use super::{Found, Invalid, PART_BYTES, Parser, Progress, Quad, admit, check, excerpt, nesting, star, too_large};
 use crate::convert::beginning;
@@ -88,7 +88,7 @@ struct Part {
 /// Why a part can't be parsed.
 enum Fault {
     Invalid {
-        place: Place,
+        place: LineAndColumn,
         message: String,
         /// The error is in the name of the graph, before the part.
         in_graph: bool,
@@ -301,7 +301,7 @@ impl<'a> Surroundings<'a> {
     }
 
     /// The facts of a statement that is invalid, if only its terms are to blame. Otherwise perhaps the fault that remains.
-    fn repair(&self, text: &[u8], place: Place, part: &Part) -> Result<(Facts<'a>, Aside), Option<Fault>> {
+    fn repair(&self, text: &[u8], place: LineAndColumn, part: &Part) -> Result<(Facts<'a>, Aside), Option<Fault>> {
         let mut aside = Aside::default();
         let whole = respelled(text, &mut aside.repairs);
         let facts = Surroundings { odd_terms: OddTerms::Repair, ..*self }.parse(&whole, place, part, &mut aside)?;
@@ -317,7 +317,7 @@ impl<'a> Surroundings<'a> {
     }
 
     /// The facts of the part with this text, if all are valid.
-    fn parse(&self, text: &[u8], place: Place, part: &Part, aside: &mut Aside) -> Result<Facts<'a>, Fault> {
+    fn parse(&self, text: &[u8], place: LineAndColumn, part: &Part, aside: &mut Aside) -> Result<Facts<'a>, Fault> {
         let invalid = |message| Fault::Invalid { place, message, in_graph: false };
         let before = self.graph.map_or(Vec::new(), |graph| [graph, &b"{\n"[..]].concat());
         let after: &[u8] = if part.graph_after.is_some() { b"\n}" } else { b"" };
@@ -344,11 +344,11 @@ impl<'a> Surroundings<'a> {
                 quad => Ok(facts.push(quad)?),
             },
             Err(error) => {
-                let (at, lines_before) = (error.location().start, Place::START.after(&before).line - 1);
+                let (at, lines_before) = (error.location().start, LineAndColumn::START.after(&before).line - 1);
                 let place = match at.line.checked_sub(lines_before) {
                     // The part may begin within a line.
-                    Some(0) => Place { line: place.line, column: place.column + at.column },
-                    line => Place { line: place.line + line.unwrap_or(0), column: at.column + 1 },
+                    Some(0) => LineAndColumn { line: place.line, column: place.column + at.column },
+                    line => LineAndColumn { line: place.line + line.unwrap_or(0), column: at.column + 1 },
                 };
                 Err(Fault::Invalid { place, message: error.message().to_owned(), in_graph: at.line < lines_before })
             }

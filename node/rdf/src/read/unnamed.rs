@@ -19,7 +19,7 @@ impl Unnamed {
     /// Changes the labels that `text`, which the facts were parsed from, does not contain: into `-1`, `-2` and so on, which no label in
     /// a text looks like. No other part of the file may refer to these nodes.
     pub(super) fn number(&mut self, quads: &mut [Quad], text: &[u8]) {
-        let (mut written, mut numbers) = (Written::of(text), HashMap::new());
+        let (mut written, mut numbers) = (SourceLabels::of(text), HashMap::new());
         for quad in quads {
             for term in quad.fact.iter_mut().chain(&mut quad.graph) {
                 self.number_term(term, &mut written, &mut numbers);
@@ -27,7 +27,7 @@ impl Unnamed {
         }
     }
 
-    fn number_term(&mut self, term: &mut Term, written: &mut Written<'_>, numbers: &mut HashMap<String, u64>) {
+    fn number_term(&mut self, term: &mut Term, written: &mut SourceLabels<'_>, numbers: &mut HashMap<String, u64>) {
         match term {
             Term::Blank(label) if written.is_random(label) => {
                 let number = numbers.entry(std::mem::take(label)).or_insert_with(|| {
@@ -43,15 +43,15 @@ impl Unnamed {
 }
 
 /// Tells the labels that a text has from those that a parser has drawn.
-struct Written<'a> {
+struct SourceLabels<'a> {
     text: &'a [u8],
     /// Collected at the first need: most files have no such labels, or many.
     words: Option<HashSet<&'a [u8]>>,
 }
 
-impl<'a> Written<'a> {
-    fn of(text: &'a [u8]) -> Written<'a> {
-        Written { text, words: None }
+impl<'a> SourceLabels<'a> {
+    fn of(text: &'a [u8]) -> SourceLabels<'a> {
+        SourceLabels { text, words: None }
     }
 
     fn is_random(&mut self, label: &str) -> bool {

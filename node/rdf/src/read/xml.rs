@@ -14,7 +14,7 @@ mod terms;
 mod tokens;
 
 use super::budget::{Budget, Excess};
-use super::text::Place;
+use super::text::LineAndColumn;
 use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, Parser, Progress};
 use events::{Event, Events};
 use grammar::{Grammar, Refusal};
@@ -64,7 +64,7 @@ impl Xml {
         Ok(true)
     }
 
-    fn refuse(&self, excess: Excess, place: Place) -> Invalid {
+    fn refuse(&self, excess: Excess, place: LineAndColumn) -> Invalid {
         Invalid::fatal(Some(place), self.budget.refuse(excess, "element"))
     }
 }

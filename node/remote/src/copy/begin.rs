@@ -1,12 +1,11 @@
 //! Begins a copy: chooses the version, and copies the verdict checkpoint from which the log is followed later.
 
-use beam_wire::internal::PeerInternals;
 use beam_wire::message::request::{CheckpointOptions, CheckpointRequest};
 use beam_wire::released::packs_checkpoints;
 use super::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
 use super::progress::Unfinished;
 use super::replicas::{hold_all, parts, usable, with_checkpoint};
-use super::target::Target;
+use super::target::CopyDestination;
 use crate::view::{Asking, View, Views};
 use beam_segments::Packed;
 use beam_wire::env::Env;
@@ -25,7 +24,7 @@ const CHECKPOINT_WITHIN: Duration = Duration::from_secs(3600);
 const REPORT_EVERY: Duration = Duration::from_secs(10);
 
 /// Waits for replicas to copy from, copies the verdict checkpoint of one, and saves the list of ranges to copy.
-pub async fn begin<T: Target>(
+pub async fn begin<T: CopyDestination>(
     env: &Env,
     node: &Name,
     views: &impl Views,
@@ -79,7 +78,7 @@ pub async fn begin<T: Target>(
 
 /// Copies a view's verdict checkpoint, and returns its version. The outer error is the target's, the inner one the
 /// view's.
-pub async fn take_checkpoint<T: Target>(
+pub async fn take_checkpoint<T: CopyDestination>(
     env: &Env,
     views: &impl Views,
     source: &View,

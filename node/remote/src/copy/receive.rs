@@ -16,7 +16,7 @@ use super::intervals::Intervals;
 use super::progress::{Unfinished, Unit};
 use super::received::Received;
 use super::replicas::{holds, parts, tie_break, usable};
-use super::target::{Target, wait_for_room};
+use super::target::{CopyDestination, wait_for_room};
 use crate::view::{Asking, View, Views};
 use beam_wire::database::DatabaseId;
 use beam_wire::env::{Env, Size};
@@ -103,7 +103,7 @@ enum Source {
     None,
 }
 
-impl<V: Views, T: Target> Bootstrap<V, T> {
+impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
     /// Resumes the unfinished copy of the target. If there is none, waits until there are replicas, and begins one.
     /// `first` is the first entry of the log, which must continue from the copied version; 0 if it is unknown.
     pub async fn begin(

@@ -12,7 +12,7 @@ use std::time::Duration;
 const DISK_PAUSE: Duration = Duration::from_secs(1);
 
 /// Where a copy is written.
-pub trait Target: Clone + Send + Sync + 'static {
+pub trait CopyDestination: Clone + Send + Sync + 'static {
     /// The error when its disk fails.
     type Error: std::error::Error + Send + 'static;
 
@@ -37,7 +37,7 @@ pub trait Target: Clone + Send + Sync + 'static {
     /// Notes that versions of its database that were deleted at or before an index may be missing.
     fn put_oldest(&self, oldest: LogIndex) -> Result<(), Self::Error>;
 
-    /// Waits until the target can take the next [`Target::put`]: for targets that pass the data on.
+    /// Waits until the target can take the next [`CopyDestination::put`]: for targets that pass the data on.
     fn ready(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

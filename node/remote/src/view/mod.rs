@@ -9,7 +9,6 @@ mod places;
 mod record;
 mod table;
 
-use beam_wire::internal::PeerInternals;
 pub use places::places;
 pub use record::{Asking, Record, Waiting};
 pub use table::RemoteViews;

@@ -34,7 +34,7 @@ pub(super) struct Shared {
 
 #[derive(Default)]
 struct State {
-    nodes: BTreeMap<Name, Known>,
+    nodes: BTreeMap<Name, ViewNode>,
     /// The table, cached until something changes. Every call reads it, some several times.
     table: Option<Arc<[View]>>,
 }
@@ -43,7 +43,7 @@ struct State {
 pub(super) type Reported = Result<Vec<Arc<ViewStatusReply>>, CallError>;
 
 /// A view node that DNS names.
-struct Known {
+struct ViewNode {
     address: NodeAddress,
     record: Arc<Record>,
     views: Reported,
@@ -62,7 +62,7 @@ impl RemoteViews {
     /// is listed once for each.
     pub fn all(&self) -> Vec<(NodeAddress, Result<Arc<ViewStatusReply>, CallError>)> {
         let state = self.shared.state();
-        let each = |known: &Known| match &known.views {
+        let each = |known: &ViewNode| match &known.views {
             Ok(views) => views.iter().map(|status| (known.address.clone(), Ok(status.clone()))).collect(),
             Err(error) => vec![(known.address.clone(), Err(error.clone()))],
         };
@@ -132,7 +132,7 @@ impl Shared {
         for address in &new {
             let record = Arc::new(Record::new(address.datacenter == self.datacenter));
             let views = Err(CallError::later(Code::Unavailable, 500, "not connected yet"));
-            state.nodes.insert(address.node.clone(), Known { address: address.clone(), record, views });
+            state.nodes.insert(address.node.clone(), ViewNode { address: address.clone(), record, views });
         }
         drop(state);
         self.changed.notify_waiters();
@@ -153,7 +153,7 @@ impl Shared {
     }
 }
 
-impl Known {
+impl ViewNode {
     fn table(&self, node: &Name, datacenter: &Name) -> impl Iterator<Item = View> {
         let home = self.address.datacenter == *datacenter;
         self.views.iter().flatten().map(move |status| View {

@@ -14,7 +14,6 @@ pub mod traffic;
 pub mod wan;
 
 use beam_wire::internal::LiveTopologyInternals;
-use beam_wire::internal::PeersSharing;
 use beam_client_core::internal::ClientInternals;
 use crate::discovery::DnsServer;
 use crate::node::{Ending, FromBackup, Node, NodeOptions};

@@ -7,7 +7,6 @@
 //! Nothing in a node waits for readiness. Log nodes form their first log, and views copy their data, while they are not ready.
 
 use beam_wire::internal::LiveTopologyInternals;
-use beam_client_core::internal::StatusCalls;
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::UNSAVED_MAX;
 use beam_remote::log::RemoteLog;

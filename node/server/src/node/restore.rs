@@ -9,7 +9,7 @@ mod log;
 mod step;
 mod view;
 
-pub(super) use step::Step;
+pub(super) use step::RestoreStep;
 
 use super::start::Start;
 use anyhow::{Result, ensure};
@@ -142,7 +142,7 @@ async fn start_roles(start: &Start, FromBackup { bucket, usage }: &FromBackup) -
             view::restore(start, bucket, target).await?;
             start.view().await?;
         }
-        Step::end(start);
+        RestoreStep::end(start);
         view::restart_when_stranded(start, bucket).await
     };
     futures::try_join!(log::add_members(start), views)?;

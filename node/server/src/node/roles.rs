@@ -1,10 +1,9 @@
 //! The roles that a node runs: which of them serves a call, and what they report together.
 
 use beam_wire::internal::IncomingInternals;
-use beam_client_core::internal::StatusCalls;
 use super::{audit, calls};
 use super::config::ConfigChecks;
-use super::restore::Step;
+use super::restore::RestoreStep;
 use super::turns::Turn;
 use crate::trust::Trust;
 use beam_api::ApiRole;
@@ -63,7 +62,7 @@ pub struct Running {
     /// It takes the place of the log role in a standby.
     pub standby: Option<Arc<StandbyLog>>,
     /// The step of a restore that is under way. Its role has not started yet.
-    pub restore: Option<Arc<Step>>,
+    pub restore: Option<Arc<RestoreStep>>,
     pub view: Option<Arc<ViewRole>>,
     pub api: Option<Arc<ApiRole>>,
 }

@@ -2,7 +2,6 @@
 //!
 //! The topology says which nodes were spares at first, and the record of repairs says which have exchanged their places since.
 
-use beam_client_core::internal::StatusCalls;
 use beam_control::partitions::describe;
 use beam_control::repartition::{Nodes, Takeover, Watch, is_surplus};
 use beam_remote::log::RemoteLog;

@@ -1,7 +1,6 @@
 //! Samples what a node can observe of its own disks, links and process. [`Samples`] says what that means.
 
 use beam_wire::internal::PeerInternals;
-use beam_client_core::internal::StatusCalls;
 use super::MemoryPlan;
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::{PAUSE_MIN, SAMPLE_EVERY, Samples, UNSAVED_MAX};

@@ -1,6 +1,6 @@
 //! The index that leads from a changed fact to the shapes that it can concern. It is made once for a set of shapes.
 
-use crate::model::{ConstraintId, Direction, Reach, ShapeId, Shapes, Target, Test, ValueTest, properties_of};
+use crate::model::{ConstraintId, Direction, Reach, ShapeId, Shapes, ShapeTarget, Test, ValueTest, properties_of};
 use beam_sparql::algebra::Path;
 use beam_wire::TermId;
 use foldhash::HashMap;
@@ -71,16 +71,16 @@ impl Triggers {
         triggers
     }
 
-    fn add_target(&mut self, shape: ShapeId, target: &Target) -> Vec<(Path, Effect)> {
+    fn add_target(&mut self, shape: ShapeId, target: &ShapeTarget) -> Vec<(Path, Effect)> {
         match target {
-            Target::Nodes(_) => {}
-            Target::Class(class) => self.targeting.entry(*class).or_default().push(shape),
-            Target::Having(property, direction) => {
+            ShapeTarget::Nodes(_) => {}
+            ShapeTarget::Class(class) => self.targeting.entry(*class).or_default().push(shape),
+            ShapeTarget::Having(property, direction) => {
                 let step = Path::Iri(property.clone());
                 let path = if *direction == Direction::Forward { step } else { Path::Reverse(step.into()) };
                 return vec![(path, Effect::FirstValue)];
             }
-            Target::Query(query) => {
+            ShapeTarget::Query(query) => {
                 self.selecting.insert(shape);
                 return of_query(&query.reach, Effect::Selected, Effect::AllSelected);
             }
@@ -127,7 +127,7 @@ impl Trigger {
         };
         let owners = shape.structure.owners.as_ref().filter(|_| is_subject_focus)?;
         let targets = owners.iter().flat_map(|owner| &shapes.all[*owner].targets);
-        targets.map(|target| if let Target::Class(class) = target { Some(*class) } else { None }).collect()
+        targets.map(|target| if let ShapeTarget::Class(class) = target { Some(*class) } else { None }).collect()
     }
 }
 

@@ -12,7 +12,7 @@ mod sparql;
 
 use super::affected::Triggers;
 use super::graph::{ShapesGraph, lexical, obstacle, sh, to_oxrdf};
-use super::model::{Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, Shapes, THIS, Target, VALUE};
+use super::model::{Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, Shapes, THIS, ShapeTarget, VALUE};
 use super::structure::{self, Structure};
 use annotations::Annotations;
 use beam_engine::Result;
@@ -242,8 +242,8 @@ impl<'g> Parser<'g> {
         Ok(Some(Constraint { component, expects, severity, messages: annotation.messages, test }))
     }
 
-    fn targets(&mut self, shape: &Shape, node: &'g Term) -> Result<Vec<Target>> {
-        let mut targets = Vec::from_iter(self.is_own_target(node).then(|| Target::Class(TermId::of(node))));
+    fn targets(&mut self, shape: &Shape, node: &'g Term) -> Result<Vec<ShapeTarget>> {
+        let mut targets = Vec::from_iter(self.is_own_target(node).then(|| ShapeTarget::Class(TermId::of(node))));
         for parameter in self.parameters(node) {
             targets.extend(self.attempt(|this| this.target(shape, parameter))?.into_iter().flatten());
         }
@@ -251,15 +251,15 @@ impl<'g> Parser<'g> {
         let listed = self.graph.all(node, "targetNode").filter(|own| !is_expression(self.graph, own));
         let listed = listed.map(|own| Ok((TermId::of(own), to_oxrdf(own)?)));
         let listed: BTreeMap<_, _> = listed.collect::<Result<_>>()?;
-        targets.extend((!listed.is_empty()).then_some(Target::Nodes(listed)));
+        targets.extend((!listed.is_empty()).then_some(ShapeTarget::Nodes(listed)));
         Ok(targets)
     }
 
-    fn target(&mut self, shape: &Shape, parameter: Parameter<'g>) -> Result<Vec<Target>> {
+    fn target(&mut self, shape: &Shape, parameter: Parameter<'g>) -> Result<Vec<ShapeTarget>> {
         Ok(match parameter.name {
-            "targetClass" => vec![Target::Class(parameter.node()?)],
-            "targetSubjectsOf" => vec![Target::Having(self.step(parameter.iri()?), Direction::Forward)],
-            "targetObjectsOf" => vec![Target::Having(self.step(parameter.iri()?), Direction::Backward)],
+            "targetClass" => vec![ShapeTarget::Class(parameter.node()?)],
+            "targetSubjectsOf" => vec![ShapeTarget::Having(self.step(parameter.iri()?), Direction::Forward)],
+            "targetObjectsOf" => vec![ShapeTarget::Having(self.step(parameter.iri()?), Direction::Backward)],
             "target" => self.query_targets(shape, parameter)?,
             "targetNode" if is_expression(self.graph, parameter.value) && self.graph.has_query(parameter.value) => {
                 vec![self.select_expression(shape, parameter.value)?]

@@ -22,7 +22,7 @@ const LOOK_STEPS: usize = 200;
 
 /// What is known at some place of a query.
 #[derive(Clone, Default)]
-pub struct Known {
+pub struct QueryBindings {
     /// For some variables, the steps from the focus node to each value that matters.
     steps: BTreeMap<String, Vec<Path>>,
     /// The variables that the group has certainly bound so far. Only these restrict OPTIONAL and EXISTS.
@@ -39,32 +39,32 @@ struct Atom {
 
 pub struct Analysis<'a> {
     /// What holds in every group, because it is pre-bound.
-    pub everywhere: Known,
+    pub everywhere: QueryBindings,
     pub arguments: &'a BTreeMap<&'a str, &'a Term>,
     pub meter: &'a Meter<'a>,
     pub reach: Reach,
 }
 
-impl Known {
+impl QueryBindings {
     /// Adds a variable whose values some steps lead to.
-    pub fn with(mut self, variable: &str, steps: Vec<Path>) -> Known {
+    pub fn with(mut self, variable: &str, steps: Vec<Path>) -> QueryBindings {
         self.steps.insert(variable.into(), steps);
         self.bound.insert(variable.into());
         self
     }
 
-    fn only(&self, is_kept: impl Fn(&str) -> bool) -> Known {
+    fn only(&self, is_kept: impl Fn(&str) -> bool) -> QueryBindings {
         let mut kept = self.clone();
         kept.steps.retain(|variable, _| is_kept(variable));
         kept.bound.retain(|variable| is_kept(variable));
         kept
     }
 
-    fn only_bound(&self) -> Known {
+    fn only_bound(&self) -> QueryBindings {
         self.only(|variable| self.bound.contains(variable))
     }
 
-    fn merge(&mut self, other: Known) {
+    fn merge(&mut self, other: QueryBindings) {
         self.bound.extend(other.bound);
         for (variable, steps) in other.steps {
             self.steps.entry(variable).or_insert(steps);
@@ -89,11 +89,11 @@ impl Atom {
 
 impl Analysis<'_> {
     /// Analyses a pattern that is joined with rows of which something is known. Returns what is known of its own rows.
-    pub fn joined(&mut self, pattern: &Pattern, outer: &Known) -> Result<Known> {
-        self.group(pattern, Known { steps: outer.steps.clone(), bound: BTreeSet::new() })
+    pub fn joined(&mut self, pattern: &Pattern, outer: &QueryBindings) -> Result<QueryBindings> {
+        self.group(pattern, QueryBindings { steps: outer.steps.clone(), bound: BTreeSet::new() })
     }
 
-    fn group(&mut self, pattern: &Pattern, mut known: Known) -> Result<Known> {
+    fn group(&mut self, pattern: &Pattern, mut known: QueryBindings) -> Result<QueryBindings> {
         self.meter.spend(LOOK_STEPS * (1 + known.steps.len()))?;
         known.merge(self.everywhere.clone());
         let among = |variables: &[Variable], name: &str| variables.iter().any(|variable| variable.as_str() == name);
@@ -112,7 +112,7 @@ impl Analysis<'_> {
                 known.merge(inside.only(|name| among(variables, name)));
             }
             // Which rows are first depends on the rows of all values.
-            Pattern::Slice(inner, ..) => known.merge(self.joined(inner, &Known::default())?),
+            Pattern::Slice(inner, ..) => known.merge(self.joined(inner, &QueryBindings::default())?),
             Pattern::Graph(_, inner) => {
                 // Without a triple of its own, GRAPH asks whether the graph has any fact.
                 if !matches!(&**inner, Pattern::Triples(triples) if !triples.is_empty()) {
@@ -134,7 +134,7 @@ impl Analysis<'_> {
         Ok(known)
     }
 
-    fn element(&mut self, element: &Element, known: &mut Known, open: &mut Vec<Atom>) -> Result<()> {
+    fn element(&mut self, element: &Element, known: &mut QueryBindings, open: &mut Vec<Atom>) -> Result<()> {
         match element {
             Element::Join(pattern) => self.join(pattern, known, open)?,
             Element::Optional(pattern, conditions) => {
@@ -145,7 +145,7 @@ impl Analysis<'_> {
             Element::Lateral(pattern) | Element::Minus(pattern) => _ = self.joined(pattern, &known.only_bound())?,
             Element::Bind(alias, Expression::Variable(variable)) => {
                 if let Some(steps) = known.only_bound().steps.remove(variable.as_str()) {
-                    known.merge(Known::default().with(alias.as_str(), steps));
+                    known.merge(QueryBindings::default().with(alias.as_str(), steps));
                 }
             }
             Element::Bind(_, expression) => self.expression(expression, known)?,
@@ -154,7 +154,7 @@ impl Analysis<'_> {
     }
 
     /// `open` has the atoms of the group that are not connected yet.
-    fn join(&mut self, pattern: &Pattern, known: &mut Known, open: &mut Vec<Atom>) -> Result<()> {
+    fn join(&mut self, pattern: &Pattern, known: &mut QueryBindings, open: &mut Vec<Atom>) -> Result<()> {
         match pattern {
             Pattern::Triples(triples) => open.extend(triples.iter().map(|triple| self.atom(triple))),
             Pattern::Path(own) => open.push(self.between([&own.subject, &own.object], own.path.clone())),
@@ -167,7 +167,7 @@ impl Analysis<'_> {
         self.connect(known, open)
     }
 
-    fn connect(&mut self, known: &mut Known, open: &mut Vec<Atom>) -> Result<()> {
+    fn connect(&mut self, known: &mut QueryBindings, open: &mut Vec<Atom>) -> Result<()> {
         loop {
             self.meter.spend(LOOK_STEPS * open.len())?;
             let steps_to = |atom: &Atom, end: usize| {
@@ -199,12 +199,12 @@ impl Analysis<'_> {
     }
 
     /// What holds for the rows of every branch.
-    fn union(&mut self, branches: &[Pattern], outer: &Known) -> Result<Known> {
+    fn union(&mut self, branches: &[Pattern], outer: &QueryBindings) -> Result<QueryBindings> {
         let mut all = Vec::new();
         for branch in branches {
             all.push(self.joined(branch, outer)?.only_bound());
         }
-        let mut common = Known::default();
+        let mut common = QueryBindings::default();
         for variable in all.first().into_iter().flat_map(|first| first.steps.keys()) {
             if let Some(paths) = all.iter().map(|own| own.steps.get(variable).cloned().map(sequence)).collect() {
                 common = common.with(variable, vec![Path::Alternative(paths)]);
@@ -213,7 +213,7 @@ impl Analysis<'_> {
         Ok(common)
     }
 
-    fn expressions_of(&mut self, pattern: &Pattern, known: &Known) -> Result<()> {
+    fn expressions_of(&mut self, pattern: &Pattern, known: &QueryBindings) -> Result<()> {
         let mut expressions = Vec::new();
         pattern.children(&mut |child| {
             if let Child::Expression(expression) = child {
@@ -223,7 +223,7 @@ impl Analysis<'_> {
         expressions.into_iter().try_for_each(|expression| self.expression(expression, known))
     }
 
-    fn expression(&mut self, expression: &Expression, known: &Known) -> Result<()> {
+    fn expression(&mut self, expression: &Expression, known: &QueryBindings) -> Result<()> {
         let mut children = Vec::new();
         expression.children(&mut |child| children.push(child));
         children.into_iter().try_for_each(|child| match child {

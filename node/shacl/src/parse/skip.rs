@@ -4,7 +4,7 @@
 //! its author meant. Under a negation, that would refuse valid data, so such a constraint goes, too.
 
 use crate::graph::obstacle;
-use crate::model::{ConstraintId, Polarity, ShapeId, Shapes, Target};
+use crate::model::{ConstraintId, Polarity, ShapeId, Shapes, ShapeTarget};
 use crate::structure;
 use beam_engine::Result;
 use beam_engine::parts::{Meter, mistakes, sorted};
@@ -46,7 +46,7 @@ fn skip_mistaken_patterns(shapes: &mut Shapes, meter: &Meter<'_>) -> Result<BTre
 
         let own = &mut shapes.all[shape];
         own.targets.retain(|target| {
-            let Target::Query(query) = target else { return true };
+            let ShapeTarget::Query(query) = target else { return true };
             let mistake = [query.all, query.among].iter().find_map(|pattern| mistakes.get(pattern));
             shapes.obstacles.extend(mistake.map(|mistake| obstacle(&own.name, mistake)));
             mistake.is_none()

@@ -2,11 +2,11 @@
 
 use super::parameter::Parameter;
 use super::prebinding::PreBinding;
-use super::reach::{Analysis, Known};
+use super::reach::{Analysis, QueryBindings};
 use super::{Parser, validator_of};
 use crate::graph::{lexical, obstacle, sh, to_oxrdf};
 use crate::model::{
-    self, Constraint, PATH, Reach, Shape, Sparql, THIS, Target, TargetQuery, Test, VALUE, properties_of,
+    self, Constraint, PATH, Reach, Shape, Sparql, THIS, ShapeTarget, TargetQuery, Test, VALUE, properties_of,
 };
 use beam_engine::parts::{Rewriter, Sight};
 use beam_engine::{QueryError, Result};
@@ -75,7 +75,7 @@ impl<'g> Parser<'g> {
     }
 
     /// A target has its own query, or gives arguments to that of its type (SHACL Advanced Features, section 3).
-    pub(super) fn query_targets(&mut self, shape: &Shape, parameter: Parameter<'g>) -> Result<Vec<Target>> {
+    pub(super) fn query_targets(&mut self, shape: &Shape, parameter: Parameter<'g>) -> Result<Vec<ShapeTarget>> {
         let Parameter { graph, value: target, .. } = parameter;
         let mut owners = [target].into_iter().chain(graph.objects(target, rdf::TYPE.as_str()));
         let owner = owners.find(|node| graph.has_query(node));
@@ -86,16 +86,16 @@ impl<'g> Parser<'g> {
             let arguments = BTreeMap::from_iter(by_names(arguments));
             let parsed = self.parse_query(shape, owner, &Vec::from_iter(arguments.keys().copied()));
             let query = parsed.and_then(|(_, pattern)| self.target_query(pattern, &arguments));
-            targets.push(Target::Query(query.map_err(|error| in_query(shape, error))?));
+            targets.push(ShapeTarget::Query(query.map_err(|error| in_query(shape, error))?));
         }
         Ok(targets)
     }
 
     /// In SHACL 1.2, a value of `sh:targetNode` may select the targets by a query with any one variable.
-    pub(super) fn select_expression(&mut self, shape: &Shape, node: &Term) -> Result<Target> {
+    pub(super) fn select_expression(&mut self, shape: &Shape, node: &Term) -> Result<ShapeTarget> {
         let pattern = self.parse_query(shape, node, &[]).and_then(|(_, pattern)| returning_this(pattern));
         let query = pattern.and_then(|pattern| self.target_query(pattern, &BTreeMap::new()));
-        query.map(Target::Query).map_err(|error| in_query(shape, error))
+        query.map(ShapeTarget::Query).map_err(|error| in_query(shape, error))
     }
 
     fn target_query(&mut self, mut pattern: Pattern, arguments: &BTreeMap<&str, &Term>) -> Result<TargetQuery> {
@@ -108,7 +108,7 @@ impl<'g> Parser<'g> {
         pattern = Pattern::Project(pattern.filtered(vec![is_bound]).into(), vec![this.clone()]);
 
         PreBinding { parser: self, given: &given, is_nested: false }.visit(Child::Pattern(&mut pattern), false)?;
-        let reach = self.reach(&pattern, arguments, Known::default())?;
+        let reach = self.reach(&pattern, arguments, QueryBindings::default())?;
         Rewriter::new(self.meter).pattern(&mut pattern)?;
 
         let all = self.add_pattern(pattern.clone(), &given, Sight::Both);
@@ -184,7 +184,7 @@ impl<'g> Parser<'g> {
         let outputs = names.into_iter().map(Variable::new_unchecked).collect();
 
         PreBinding { parser: self, given: &given, is_nested: is_ask }.visit(Child::Pattern(&mut pattern), false)?;
-        let mut pre_bound = Known::default().with(THIS, Vec::new());
+        let mut pre_bound = QueryBindings::default().with(THIS, Vec::new());
         if is_ask {
             pre_bound = pre_bound.with(VALUE, shape.path.iter().cloned().collect());
         }
@@ -195,9 +195,9 @@ impl<'g> Parser<'g> {
         Ok(Sparql { pattern, is_ask, arguments: as_terms(&arguments)?, outputs, messages, source: None, reach })
     }
 
-    fn reach(&mut self, pattern: &Pattern, arguments: &BTreeMap<&str, &Term>, everywhere: Known) -> Result<Reach> {
+    fn reach(&mut self, pattern: &Pattern, arguments: &BTreeMap<&str, &Term>, everywhere: QueryBindings) -> Result<Reach> {
         let mut analysis = Analysis { everywhere, arguments, meter: self.meter, reach: Reach::default() };
-        analysis.joined(pattern, &Known::default().with(THIS, Vec::new()))?;
+        analysis.joined(pattern, &QueryBindings::default().with(THIS, Vec::new()))?;
 
         let reach = analysis.reach;
         let unconnected = reach.unconnected.iter().map(|own| &own.path);

@@ -1,6 +1,6 @@
 //! Finds the terms of a shapes graph that have no effect: unknown ones, and known ones where the parser does not look for them.
 
-use super::places::{CONSTRAINTS, Place, Places, known_terms};
+use super::places::{CONSTRAINTS, NodeRole, Places, known_terms};
 use crate::graph::{ShapesGraph, boolean, sh};
 use crate::model::{Shape, Shapes, Test};
 use crate::parse::{self, PATH_OPERATORS};
@@ -158,7 +158,7 @@ impl<'g> Search<'g> {
                 .then(|| format!("it needs sh:{}", companions.join(" or sh:")));
         }
         let reason = match name {
-            "deactivated" | "severity" | "message" if self.places.has(node, Place::Annotation) => {
+            "deactivated" | "severity" | "message" if self.places.has(node, NodeRole::Annotation) => {
                 self.why_not_annotation(node, name)?
             }
             "severity" | "message" if self.has_only_properties(node) && !self.is_default(node, name) => NOT_INHERITED,

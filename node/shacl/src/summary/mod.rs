@@ -4,14 +4,14 @@ mod ineffective;
 mod places;
 
 use super::graph::ShapesGraph;
-use super::model::{Shape, Shapes, Target, Test};
+use super::model::{Shape, Shapes, ShapeTarget, Test};
 use super::parse::{self, Unusable, Usage};
 use beam_engine::parts::Meter;
 use beam_engine::{Limits, Memory, Result};
 use beam_wire::Term;
 use beam_wire::env::Env;
 use beam_wire::shacl::{SH, shown};
-use places::{Place, Places, is_of_shapes};
+use places::{NodeRole, Places, is_of_shapes};
 use std::collections::BTreeSet;
 
 /// The search for a name passes so many blank nodes at most. Each step looks at the whole graph.
@@ -73,7 +73,7 @@ fn unused(graph: &ShapesGraph, shapes: &Shapes, places: &Places<'_>) -> Option<S
     let mut nodes = Vec::new();
     for (node, properties) in &graph.0 {
         let has_constraint = properties.keys().any(|predicate| predicate.strip_prefix(SH).is_some_and(is_of_shapes));
-        let is_outermost = has_constraint && places.has(node, Place::Shape) && !places.nested.contains(node);
+        let is_outermost = has_constraint && places.has(node, NodeRole::Shape) && !places.nested.contains(node);
         let is_node_shape =
             graph.all(node, "property").next().is_some() || graph.is_a(node, &[&format!("{SH}NodeShape")]);
         let is_listed = is_outermost || (is_node_shape && matches!(node, Term::Iri(_)));
@@ -111,7 +111,7 @@ fn located(graph: &ShapesGraph, node: &Term) -> String {
 }
 
 fn has_unconnected_query(shape: &Shape) -> bool {
-    let in_target = |target: &Target| matches!(target, Target::Query(query) if !query.reach.unconnected.is_empty());
+    let in_target = |target: &ShapeTarget| matches!(target, ShapeTarget::Query(query) if !query.reach.unconnected.is_empty());
     let in_test = |test: &Test| matches!(test, Test::Sparql(query) if !query.reach.unconnected.is_empty());
     shape.targets.iter().any(in_target) || shape.constraints.iter().any(|constraint| in_test(&constraint.test))
 }

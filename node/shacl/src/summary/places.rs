@@ -15,49 +15,49 @@ pub const CONSTRAINTS: &str = "class datatype nodeKind minCount maxCount minIncl
 
 const IN_SHAPE: &str = "in a shape";
 /// The terms that validation follows or that are meant for people, the places where they count, and those places in words.
-const TERMS: [(&str, &[Place], &str); 13] = [
-    (CONSTRAINTS, &[Place::Shape, Place::Parameter], IN_SHAPE),
+const TERMS: [(&str, &[NodeRole], &str); 13] = [
+    (CONSTRAINTS, &[NodeRole::Shape, NodeRole::Parameter], IN_SHAPE),
     (
         "path flags qualifiedValueShape qualifiedValueShapesDisjoint ignoredProperties",
-        &[Place::Shape, Place::Parameter],
+        &[NodeRole::Shape, NodeRole::Parameter],
         IN_SHAPE,
     ),
-    ("targetNode targetClass targetSubjectsOf targetObjectsOf target", &[Place::Shape], IN_SHAPE),
+    ("targetNode targetClass targetSubjectsOf targetObjectsOf target", &[NodeRole::Shape], IN_SHAPE),
     (
         "deactivated severity",
-        &[Place::Shape, Place::Query, Place::Annotation],
+        &[NodeRole::Shape, NodeRole::Query, NodeRole::Annotation],
         "in a shape, in a value of sh:sparql, and in an annotation",
     ),
     (
         "message",
-        &[Place::Shape, Place::Query, Place::Annotation, Place::Validator, Place::Component],
+        &[NodeRole::Shape, NodeRole::Query, NodeRole::Annotation, NodeRole::Validator, NodeRole::Component],
         "in a shape, a value of sh:sparql, an annotation, a constraint component and a validator",
     ),
     (
         "inversePath alternativePath zeroOrMorePath oneOrMorePath zeroOrOnePath",
-        &[Place::Path],
+        &[NodeRole::Path],
         "in a blank node of an sh:path",
     ),
     (
         "select ask prefixes",
-        &[Place::Query, Place::Validator, Place::Target],
+        &[NodeRole::Query, NodeRole::Validator, NodeRole::Target],
         "in the node of a query that sh:sparql, a target or a validator names",
     ),
-    ("prefix namespace", &[Place::Declaration], "in a value of sh:declare"),
-    ("parameter", &[Place::Component, Place::Target], "in an sh:ConstraintComponent, and in the type of an sh:target"),
-    ("optional", &[Place::Parameter], "in a value of sh:parameter"),
+    ("prefix namespace", &[NodeRole::Declaration], "in a value of sh:declare"),
+    ("parameter", &[NodeRole::Component, NodeRole::Target], "in an sh:ConstraintComponent, and in the type of an sh:target"),
+    ("optional", &[NodeRole::Parameter], "in a value of sh:parameter"),
     (
         "validator nodeValidator propertyValidator",
-        &[Place::Component],
+        &[NodeRole::Component],
         "in an sh:ConstraintComponent with an sh:parameter",
     ),
-    ("subject predicate object construct condition", &[Place::Inert], "in rules, which are not run"),
+    ("subject predicate object construct condition", &[NodeRole::Inert], "in rules, which are not run"),
     ("shapesGraph declare labelTemplate name description order group defaultValue", &[], ""),
 ];
 
 /// What a node is to the parser. A node that nothing gives another place may be a shape.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum NodeRole {
     Shape,
     Path,
     /// A value of `sh:sparql`.
@@ -77,7 +77,7 @@ pub enum Place {
 /// The places of the nodes of one graph.
 pub struct Places<'g> {
     graph: &'g ShapesGraph,
-    by_node: BTreeMap<&'g Term, Vec<Place>>,
+    by_node: BTreeMap<&'g Term, Vec<NodeRole>>,
     /// The nodes that another node refers to as shapes.
     pub nested: BTreeSet<&'g Term>,
 }
@@ -99,30 +99,30 @@ impl<'g> Places<'g> {
         let single = ["property", "node", "not", "qualifiedValueShape"].into_iter().flat_map(values_of);
         let mut places = Places { graph, by_node: BTreeMap::new(), nested: single.chain(lists.flatten()).collect() };
 
-        places.add(Place::Shape, places.nested.clone());
-        places.add(Place::Shape, shapes.all.iter().map(|shape| &shape.node));
-        places.add(Place::Path, places.with_blank_parts(values_of("path").filter(is_blank), is_part_of_path));
-        places.add(Place::Query, values_of("sparql"));
+        places.add(NodeRole::Shape, places.nested.clone());
+        places.add(NodeRole::Shape, shapes.all.iter().map(|shape| &shape.node));
+        places.add(NodeRole::Path, places.with_blank_parts(values_of("path").filter(is_blank), is_part_of_path));
+        places.add(NodeRole::Query, values_of("sparql"));
         places
-            .add(Place::Validator, ["validator", "nodeValidator", "propertyValidator"].into_iter().flat_map(values_of));
-        places.add(Place::Parameter, values_of("parameter"));
-        places.add(Place::Declaration, values_of("declare"));
-        places.add(Place::Annotation, graph.0.keys().filter(|node| graph.reified_by(node).next().is_some()));
+            .add(NodeRole::Validator, ["validator", "nodeValidator", "propertyValidator"].into_iter().flat_map(values_of));
+        places.add(NodeRole::Parameter, values_of("parameter"));
+        places.add(NodeRole::Declaration, values_of("declare"));
+        places.add(NodeRole::Annotation, graph.0.keys().filter(|node| graph.reified_by(node).next().is_some()));
 
         let is_core = |node: &&Term| matches!(node, Term::Iri(iri) if iri.starts_with(SH));
-        places.add(Place::Component, parse::components(graph).into_iter().chain(graph.0.keys().filter(is_core)));
+        places.add(NodeRole::Component, parse::components(graph).into_iter().chain(graph.0.keys().filter(is_core)));
 
         let types_of_targets = values_of("target").flat_map(|target| graph.objects(target, rdf::TYPE.as_str()));
         let expressions = values_of("targetNode").filter(|node| parse::is_expression(graph, node));
         let (selecting, others): (Vec<_>, Vec<_>) = expressions.partition(|node| graph.has_query(node));
-        places.add(Place::Target, values_of("target").chain(types_of_targets).chain(selecting));
+        places.add(NodeRole::Target, values_of("target").chain(types_of_targets).chain(selecting));
 
         let functions = graph.0.keys().filter(|node| graph.is_a(node, &[&format!("{SH}SPARQLFunction")]));
-        places.add(Place::Inert, places.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true));
+        places.add(NodeRole::Inert, places.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true));
         places
     }
 
-    fn add(&mut self, place: Place, nodes: impl IntoIterator<Item = &'g Term>) {
+    fn add(&mut self, place: NodeRole, nodes: impl IntoIterator<Item = &'g Term>) {
         for node in nodes {
             let places = self.by_node.entry(node).or_default();
             if !places.contains(&place) {
@@ -148,15 +148,15 @@ impl<'g> Places<'g> {
         reached
     }
 
-    pub fn has(&self, node: &Term, place: Place) -> bool {
-        self.by_node.get(node).map_or(place == Place::Shape, |places| places.contains(&place))
+    pub fn has(&self, node: &Term, place: NodeRole) -> bool {
+        self.by_node.get(node).map_or(place == NodeRole::Shape, |places| places.contains(&place))
     }
 
     /// Why a known term has no effect in a node. None if that is a place for it.
     pub fn why_misplaced(&self, node: &Term, name: &str) -> Option<String> {
         let (_, places, words) = TERMS.iter().find(|(names, ..)| names.split(' ').any(|own| own == name))?;
         let is_placed = places.is_empty() || places.iter().any(|place| self.has(node, *place));
-        (!is_placed && !self.has(node, Place::Inert)).then(|| format!("it counts only {words}"))
+        (!is_placed && !self.has(node, NodeRole::Inert)).then(|| format!("it counts only {words}"))
     }
 }
 

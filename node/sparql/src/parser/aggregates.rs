@@ -13,7 +13,7 @@ use std::mem::replace;
 /// Where an expression stands, and what the expressions of the current SELECT have used.
 #[derive(Default)]
 pub struct Clause<'t> {
-    pub place: Place,
+    pub place: ClausePart,
     /// The variables outside of aggregates and EXISTS, unless the place is a pattern.
     pub used: Vec<Use<'t>>,
     /// Each with the variable that stands for it.
@@ -24,7 +24,7 @@ pub struct Clause<'t> {
 
 /// It decides whether an expression may have aggregates.
 #[derive(Clone, Copy, Default, PartialEq)]
-pub enum Place {
+pub enum ClausePart {
     /// FILTER and BIND.
     #[default]
     Pattern,
@@ -85,25 +85,25 @@ impl<'t> Parser<'t> {
     }
 
     /// Checks that an aggregate may stand here, and returns that place.
-    pub(super) fn begin_aggregate(&mut self, name: Token<'t>) -> Read<Place> {
+    pub(super) fn begin_aggregate(&mut self, name: Token<'t>) -> Read<ClausePart> {
         let name_shown = || if name.kind == Kind::Word { name.text.to_uppercase() } else { short(name.text) };
-        match replace(&mut self.clause.place, Place::Aggregate) {
-            Place::Selection => Ok(Place::Selection),
-            Place::Pattern => {
+        match replace(&mut self.clause.place, ClausePart::Aggregate) {
+            ClausePart::Selection => Ok(ClausePart::Selection),
+            ClausePart::Pattern => {
                 let advice = "use HAVING after GROUP BY, or a SELECT in braces";
                 let message =
                     format!("{} computes a value from all solutions, not within a pattern: {advice}", name_shown());
                 Err(name.wrong(message))
             }
-            Place::GroupBy => Err(name.wrong("GROUP BY cannot have an aggregate: compute it in a SELECT in braces")),
-            Place::Aggregate => {
+            ClausePart::GroupBy => Err(name.wrong("GROUP BY cannot have an aggregate: compute it in a SELECT in braces")),
+            ClausePart::Aggregate => {
                 Err(name.wrong("an aggregate cannot contain another aggregate: use a sub-select for the inner one"))
             }
         }
     }
 
     /// Returns the variable that stands for an aggregate.
-    pub(super) fn end_aggregate(&mut self, first: Token<'t>, outer: Place, aggregate: Aggregate) -> Read<Expression> {
+    pub(super) fn end_aggregate(&mut self, first: Token<'t>, outer: ClausePart, aggregate: Aggregate) -> Read<Expression> {
         self.clause.place = outer;
         let written = &self.text[first.at..self.end];
         self.options.budget.work(written.len())?;

@@ -1,7 +1,7 @@
 //! Expressions: operators, functions and EXISTS.
 
 use super::Parser;
-use super::aggregates::{Place, Use};
+use super::aggregates::{ClausePart, Use};
 use crate::algebra::{Aggregate, AggregateFunction, Expression, Operator};
 use crate::error::{Fault, Read, short};
 use crate::tokens::{Kind, Token};
@@ -165,7 +165,7 @@ impl<'t> Parser<'t> {
 
     /// Reads the next token, which is a variable in an expression.
     pub(super) fn used_variable(&mut self) -> Read<Expression> {
-        if matches!(self.clause.place, Place::Selection | Place::GroupBy) {
+        if matches!(self.clause.place, ClausePart::Selection | ClausePart::GroupBy) {
             self.clause.used.push(Use { token: self.next, is_guarded: false });
         }
         Ok(Expression::Variable(self.variable()?))

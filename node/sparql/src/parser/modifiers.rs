@@ -1,7 +1,7 @@
 //! What follows a pattern: GROUP BY, HAVING, ORDER BY, LIMIT, OFFSET and VALUES.
 
 use super::Parser;
-use super::aggregates::Place;
+use super::aggregates::ClausePart;
 use crate::algebra::{Element, Expression, OrderKey, Values};
 use crate::error::Read;
 use crate::tokens::{Kind, Token};
@@ -35,7 +35,7 @@ impl<'t> Parser<'t> {
     pub(super) fn modifiers(&mut self) -> Read<Modifiers<'t>> {
         let mut modifiers = Modifiers::default();
         let mut seen: Vec<&str> = Vec::new();
-        self.clause.place = Place::Selection;
+        self.clause.place = ClausePart::Selection;
         while let Some(keyword) = self.word_of(&MODIFIERS) {
             self.check_order(keyword, &seen)?;
             seen.push(keyword);
@@ -78,7 +78,7 @@ impl<'t> Parser<'t> {
     }
 
     fn group_by(&mut self) -> Read<GroupBy<'t>> {
-        self.clause.place = Place::GroupBy;
+        self.clause.place = ClausePart::GroupBy;
         let mut group = GroupBy::default();
         while group.keys.is_empty() || self.next.kind == Kind::Variable || self.begins_constraint() {
             let (expression, first, name) = self.group_condition()?;
@@ -103,7 +103,7 @@ impl<'t> Parser<'t> {
         if self.is(",") {
             return Err(self.wrong("the variables of GROUP BY are separated by spaces: remove the comma"));
         }
-        self.clause.place = Place::Selection;
+        self.clause.place = ClausePart::Selection;
         Ok(group)
     }
 

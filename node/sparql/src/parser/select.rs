@@ -1,7 +1,7 @@
 //! SELECT, and how it and the modifiers apply to a pattern, in the order of SPARQL 1.1 Query, 18.2.4 and 18.2.5.
 
 use super::Parser;
-use super::aggregates::{Place, Use};
+use super::aggregates::{ClausePart, Use};
 use super::modifiers::{GroupBy, Modifiers};
 use crate::algebra::{Dataset, Element, Expression, OrderKey, Pattern};
 use crate::error::{Fault, Read, short};
@@ -57,7 +57,7 @@ impl<'t> Parser<'t> {
     }
 
     fn selection(&mut self) -> Read<Selection<'t>> {
-        self.clause.place = Place::Selection;
+        self.clause.place = ClausePart::Selection;
         let mut items = Vec::new();
         loop {
             match self.next.kind {

@@ -3,7 +3,7 @@
 use super::Parser;
 use super::triples::Template;
 use crate::algebra::{
-    Dataset, Element, Graphs, Modify, Name, Operation, Pattern, Place, Quads, Transfer, TriplePattern, Update,
+    Dataset, Element, Graphs, Modify, Name, Operation, Pattern, OperationSpan, Quads, Transfer, TriplePattern, Update,
 };
 use crate::dialect::Peer;
 use crate::error::{Fault, Read};
@@ -38,10 +38,10 @@ impl Parser<'_> {
                 operations.push(Operation::Require { graph: graph.clone(), skips: silent.then_some(1) });
             }
             operations.push(operation);
-            places.push(Place { prologue, start, end: self.text.len() - self.end });
+            places.push(OperationSpan { prologue, start, end: self.text.len() - self.end });
             // A transfer and its requirement share one text, whose declarations count once.
             if places.len() < operations.len() {
-                places.push(Place { prologue: start, ..places[places.len() - 1] });
+                places.push(OperationSpan { prologue: start, ..places[places.len() - 1] });
             }
             if !self.take(";")? && self.next.kind != Kind::End {
                 return Err(self.no_semicolon());

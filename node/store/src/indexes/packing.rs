@@ -25,7 +25,7 @@
 
 use super::objects::{Objects, Report};
 use crate::{Layer, Result, Snapshot};
-use beam_geo::{Bounds, BoxTree, Geometry, Place, Unlimited};
+use beam_geo::{Bounds, BoxTree, Geometry, SystemBoxes, Unlimited};
 use beam_wire::codec;
 use beam_wire::env::Size;
 use serde::{Deserialize, Serialize};
@@ -123,7 +123,7 @@ fn place_of(term: &[u8]) -> (Group, Bounds) {
     };
     let read = || Geometry::read(lexical, datatype, &Unlimited)?.index_place(&Unlimited);
     match std::panic::catch_unwind(read) {
-        Ok(Ok(Some(Place { system, boxes }))) => (Group::System(system.into()), boxes),
+        Ok(Ok(Some(SystemBoxes { system, boxes }))) => (Group::System(system.into()), boxes),
         Ok(Ok(None) | Err(_)) => (Group::Boxless, Bounds::ALL),
         Err(_) => (Group::Always, Bounds::ALL),
     }

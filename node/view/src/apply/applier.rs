@@ -11,7 +11,7 @@ use super::history::History;
 use super::pace::Pace;
 use super::settle::Sweep;
 use super::shards::transactions_per_task;
-use super::sift::sift;
+use super::partition_filter::keep_held;
 use super::terms::TermWriter;
 use super::writes::Transactions;
 use crate::integrity::load_checksums;
@@ -392,7 +392,7 @@ impl Applier {
                 }
                 Judged::Committed(database, mut transaction) => {
                     if index > self.progress.applied {
-                        sift(&mut transaction, self.store.held());
+                        keep_held(&mut transaction, self.store.held());
                         found.transactions.entry(database).or_default().push((index, transaction));
                     }
                     Outcome::Judged(Verdict::Committed)

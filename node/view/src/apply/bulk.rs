@@ -28,12 +28,12 @@ pub(super) struct BulkApply {
     writes: bool,
     /// Until the first batch.
     preparation: Option<Preparation>,
-    steps: VecDeque<Step>,
+    steps: VecDeque<PartPass>,
 }
 
 /// One part, in one pass.
 #[derive(Clone, Copy)]
-struct Step {
+struct PartPass {
     /// The position of the part; none for the facts in the last entry.
     part: Option<usize>,
     /// Whether its writes must still be noted in the history.
@@ -46,14 +46,14 @@ impl BulkApply {
     fn new(at: LogIndex, transaction: CommittedBulk, writes: bool) -> BulkApply {
         let parts = transaction.parts.len();
         let all = || std::iter::once(None).chain((0..parts).map(Some));
-        let step = |part: Option<usize>| Step { part, note: part.is_some(), deletes: true, inserts: true };
+        let step = |part: Option<usize>| PartPass { part, note: part.is_some(), deletes: true, inserts: true };
         // All deletes come before all inserts.
         let two_passes = parts > 0 && transaction.deletes && writes;
         let steps = match two_passes {
             false => all().map(step).collect(),
             true => {
-                let deletes = all().map(|part| Step { inserts: false, ..step(part) });
-                deletes.chain(all().map(|part| Step { deletes: false, note: false, ..step(part) })).collect()
+                let deletes = all().map(|part| PartPass { inserts: false, ..step(part) });
+                deletes.chain(all().map(|part| PartPass { deletes: false, note: false, ..step(part) })).collect()
             }
         };
         BulkApply { at, transaction, writes, preparation: None, steps }
@@ -167,7 +167,7 @@ impl Applier {
     }
 
     /// Reads the facts that a step writes.
-    fn read_step(&mut self, bulk: &mut BulkApply, step: &Step) -> Result<WrittenFacts, ApplyError> {
+    fn read_step(&mut self, bulk: &mut BulkApply, step: &PartPass) -> Result<WrittenFacts, ApplyError> {
         let at = bulk.at;
         let mut written = match step.part {
             None => bulk.own(step),
@@ -217,7 +217,7 @@ impl BulkApply {
     }
 
     /// The facts in the last entry, for a step.
-    fn own(&mut self, step: &Step) -> WrittenFacts {
+    fn own(&mut self, step: &PartPass) -> WrittenFacts {
         let own = &mut self.transaction.own;
         WrittenFacts {
             terms: if step.inserts { std::mem::take(&mut own.terms) } else { Vec::new() },

@@ -6,7 +6,7 @@
 use super::facts::{CountChanges, counter_of};
 use super::writes::{Transactions, Writes};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
-use beam_store::{Doomed, DoomedRows, Frequent, LiveFact, Snapshot, StorageError, Store, WrittenTombstones};
+use beam_store::{DeleteOutcome, PendingDeletes, Frequent, LiveFact, Snapshot, StorageError, Store, WrittenTombstones};
 use beam_wire::{DatabaseId, Fact, LogIndex};
 
 /// The facts that may be left, 68 bytes each.
@@ -16,7 +16,7 @@ const WORDS_MAX: usize = 1 << 25;
 
 /// The deletes of some parts.
 pub(super) struct DeleteDraft {
-    rows: DoomedRows,
+    rows: PendingDeletes,
     changes: DeleteChanges,
     /// The facts of these pairs had no rows by object, and are in no checksum of that space.
     frequent: Frequent,
@@ -33,7 +33,7 @@ pub(super) struct DeleteChanges {
 impl DeleteDraft {
     pub fn new(store: &Store, ranges: &ChecksumRanges) -> DeleteDraft {
         let changes = DeleteChanges { counts: CountChanges::new(), checksums: ranges.empty(), left: Vec::new() };
-        DeleteDraft { rows: DoomedRows::default(), changes, frequent: store.progress().frequent }
+        DeleteDraft { rows: PendingDeletes::default(), changes, frequent: store.progress().frequent }
     }
 
     /// Adds the deletes of some parts. Returns false if the draft must be dropped.
@@ -60,9 +60,9 @@ impl DeleteDraft {
             let outcomes = self.rows.add(snapshot, &live)?;
             for ((fact, ranges), outcome) in live.iter().zip(ranges_of_live).zip(outcomes) {
                 match outcome {
-                    Doomed::Added => self.changes.subtract(snapshot.database(), fact, ranges),
-                    Doomed::InSmallLayer => self.changes.left.push(fact.fact),
-                    Doomed::Repeated => {}
+                    DeleteOutcome::Added => self.changes.subtract(snapshot.database(), fact, ranges),
+                    DeleteOutcome::InSmallLayer => self.changes.left.push(fact.fact),
+                    DeleteOutcome::Repeated => {}
                 }
             }
         }

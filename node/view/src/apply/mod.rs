@@ -3,7 +3,7 @@
 //! The [`Applier`] takes one [`Run`] of entries after another, and for each:
 //!
 //! 1. judges every entry, in order ([`verdicts`](crate::verdicts));
-//! 2. collects the terms and facts of committed transactions that this view holds ([`sift`], [`terms`], [`facts`]);
+//! 2. collects the terms and facts of committed transactions that this view holds ([`partition_filter`], [`terms`], [`facts`]);
 //! 3. looks up each fact once, and applies all writes of the run to it in order, so that later entries see earlier
 //!    ones;
 //! 4. commits the result in one batch, together with the progress, the checksums and, when one is due, a verdict
@@ -29,7 +29,7 @@ mod pace;
 mod preparation;
 mod settle;
 mod shards;
-mod sift;
+mod partition_filter;
 mod terms;
 mod writes;
 

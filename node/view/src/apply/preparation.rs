@@ -20,7 +20,7 @@ use super::writes::{Write, Writes};
 use crate::verdicts::{CommittedBulk, SlotSet, WriteHistory, WrittenFacts};
 use beam_segments::{Lifetimes, Order};
 use beam_store::checksums::ChecksumRanges;
-use beam_store::{Batch, Draft, Selection, Snapshot, Step, StorageError, Store};
+use beam_store::{Batch, Draft, Selection, Snapshot, ScanStep, StorageError, Store};
 use beam_wire::command::Command;
 use beam_wire::env::Size;
 use beam_wire::probe::{Bug, is_planted};
@@ -173,10 +173,10 @@ impl Preparation {
                 let mut cursors = snapshot.cursors(&Selection::of(*order, changed))?;
                 while let Some(cursor) = cursors.last_mut() {
                     match cursor.step()? {
-                        Step::End => drop(cursors.pop()),
+                        ScanStep::End => drop(cursors.pop()),
                         _ if steps_left == 0 => return Ok(false),
-                        Step::Skipped => steps_left -= 1,
-                        Step::Found((fact, ..)) => {
+                        ScanStep::Skipped => steps_left -= 1,
+                        ScanStep::Found((fact, ..)) => {
                             steps_left -= 1;
                             if draft.find_all(*order, &[&fact])?[0].is_some() {
                                 self.disturbed_graphs.insert(fact.graph);

@@ -9,7 +9,7 @@ use super::facts::{CountChanges, counter_of, write_counts};
 use beam_segments::{Lifetimes, Order};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
 use beam_store::{
-    Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Progress, Selection, Snapshot, Step, StorageError, Unsettled,
+    Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Progress, Selection, Snapshot, ScanStep, StorageError, Unsettled,
 };
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;
@@ -86,9 +86,9 @@ impl Sweep {
         while !sizes.is_reached(Size::SettleRows, rows) {
             rows += 1;
             match self.cursors.last_mut().map(Cursor::step).transpose()? {
-                Some(Step::Found(version)) => self.add(version, ranges),
-                Some(Step::Skipped) => rows += SKIPPED_PAGE_ROWS,
-                Some(Step::End) => drop(self.cursors.pop()),
+                Some(ScanStep::Found(version)) => self.add(version, ranges),
+                Some(ScanStep::Skipped) => rows += SKIPPED_PAGE_ROWS,
+                Some(ScanStep::End) => drop(self.cursors.pop()),
                 None => {
                     let Some((selection, spaces)) = self.selections.pop() else { return Ok(true) };
                     (self.cursors, self.spaces) = (self.snapshot.cursors(&selection)?, spaces);

@@ -2,7 +2,7 @@
 
 use crate::verdicts::checkpoint;
 use beam_remote::copy::progress::{Unfinished, WithoutScope};
-use beam_remote::copy::target::{FactVersion, Target};
+use beam_remote::copy::target::{FactVersion, CopyDestination};
 use beam_store::{Progress, Reserve, Rules, StorageError, Store};
 use beam_wire::database::{Catalog, DatabaseId};
 use beam_wire::{LogIndex, Space, TermId, Version};
@@ -12,7 +12,7 @@ use bytes::Bytes;
 #[derive(Clone)]
 pub struct StoreTarget(pub Store);
 
-impl Target for StoreTarget {
+impl CopyDestination for StoreTarget {
     type Error = StorageError;
 
     fn unfinished_copy(&self) -> Result<Option<Unfinished>, StorageError> {

@@ -16,7 +16,7 @@ use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::intervals::Intervals;
 use beam_remote::copy::receive::{Bootstrap, UNITS_MAX};
 use beam_remote::copy::replicas;
-use beam_remote::copy::target::Target;
+use beam_remote::copy::target::CopyDestination;
 use beam_remote::testing::view;
 use beam_remote::view::EncodedReplies;
 use beam_remote::view::{Asking, View, Views};

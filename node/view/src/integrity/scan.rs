@@ -9,7 +9,7 @@ use beam_remote::copy::received::check_term;
 use beam_segments::{Lifetimes, Order, keys};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, of_frequent};
 use beam_store::{
-    CheckpointPieces, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Store, StoredFile, TermScan,
+    CheckpointPieces, Cursor, FactVersion, Selection, Snapshot, ScanStep, StorageError, Store, StoredFile, TermScan,
 };
 use beam_wire::env::Size;
 use beam_wire::message::view::{KeyInterval, ScanReport, Served};
@@ -159,9 +159,9 @@ impl Scan {
     fn read(&mut self, part: Part, rows: &mut Rows) -> Result<Option<usize>, StorageError> {
         match rows {
             Rows::Facts(order, cursors) => match cursors.last_mut().map(Cursor::step).transpose()? {
-                Some(Step::Found(version)) => self.add(part, *order, version).map(|()| Some(3 * keys::ID_BYTES)),
-                Some(Step::Skipped) => Ok(Some(0)),
-                Some(Step::End) | None => Ok(cursors.pop().map(|_| 0)),
+                Some(ScanStep::Found(version)) => self.add(part, *order, version).map(|()| Some(3 * keys::ID_BYTES)),
+                Some(ScanStep::Skipped) => Ok(Some(0)),
+                Some(ScanStep::End) | None => Ok(cursors.pop().map(|_| 0)),
             },
             Rows::Terms(terms) => {
                 let Some((id, text)) = terms.next().transpose()? else { return Ok(None) };

@@ -11,7 +11,7 @@ use super::options::ClusterContext;
 use super::rebuild::can_replicas_replace;
 use super::retained::RetainedLog;
 use super::run::{Lifecycle, checkpoint_of};
-use super::standing::Way;
+use super::divergence::Way;
 use crate::apply::Applied;
 use crate::bootstrap::rollback::roll_back;
 use crate::error::ViewError;
@@ -46,15 +46,15 @@ pub enum Refill {
 
 /// The entry to which a view must go back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Kept {
+struct RollbackPoint {
     index: LogIndex,
     /// Whether the old files have the rows and the verdict state for that.
     is_in_reach: bool,
 }
 
-impl Kept {
+impl RollbackPoint {
     /// None unless a recovery has left the old files behind. They can read the versions from `oldest` on, and the log begins at `first`.
-    fn of(way: Way, oldest: LogIndex, checkpoint: LogIndex, first: LogIndex) -> Option<Kept> {
+    fn of(way: Way, oldest: LogIndex, checkpoint: LogIndex, first: LogIndex) -> Option<RollbackPoint> {
         let (index, is_base) = match way {
             Way::GoBack { kept, is_base } => (kept, is_base),
             // A second recovery continues the very version of the old files.
@@ -62,7 +62,7 @@ impl Kept {
             Way::Follow { .. } | Way::None => return None,
         };
         let has_verdicts = is_base || (checkpoint <= index && checkpoint.next() >= first);
-        Some(Kept { index, is_in_reach: oldest <= index && has_verdicts })
+        Some(RollbackPoint { index, is_in_reach: oldest <= index && has_verdicts })
     }
 }
 
@@ -145,7 +145,7 @@ impl Lifecycle {
                 Way::Follow { is_proved: true } if !is_patient => Way::GoBack { kept: applied, is_base: false },
                 way => way,
             };
-            let Some(kept) = Kept::of(way, oldest, checkpoint, first) else { continue };
+            let Some(kept) = RollbackPoint::of(way, oldest, checkpoint, first) else { continue };
             if is_planted(Bug::RecoveryIgnoresViews) {
                 return Ok(Refill::Elsewhere);
             }
@@ -241,7 +241,7 @@ mod tests {
     fn going_back_needs_the_rows_and_the_verdicts_unless_the_log_begins_there() {
         let kept = LogIndex(100);
         let reaches = |way, oldest, checkpoint, first| {
-            let found = Kept::of(way, LogIndex(oldest), LogIndex(checkpoint), LogIndex(first))?;
+            let found = RollbackPoint::of(way, LogIndex(oldest), LogIndex(checkpoint), LogIndex(first))?;
             assert_eq!(found.index, kept);
             Some(found.is_in_reach)
         };

@@ -1,7 +1,7 @@
 //! The few facts that differ between two versions. With them, counters and cached lists of one version serve another.
 
 use beam_segments::{Lifetimes, Order};
-use beam_store::{Layer, Selection, Snapshot, Step, StorageError};
+use beam_store::{Layer, Selection, Snapshot, ScanStep, StorageError};
 use beam_wire::{Fact, LogIndex, TermId};
 
 /// The rows in which changes are searched.
@@ -26,10 +26,10 @@ pub fn between(
         for mut cursor in snapshot.cursors_of(|layer, _| (searched.has_layer)(layer), &selection)? {
             loop {
                 match cursor.step()? {
-                    Step::End => break,
+                    ScanStep::End => break,
                     _ if steps_left == 0 => return Ok(None),
-                    Step::Found((fact, ..)) => facts.push(fact),
-                    Step::Skipped => {}
+                    ScanStep::Found((fact, ..)) => facts.push(fact),
+                    ScanStep::Skipped => {}
                 }
                 steps_left -= 1;
             }

@@ -20,13 +20,13 @@ const SAMPLED_PREDICATES_MAX: usize = 1024;
 
 /// What a view has found out. Clones share it.
 #[derive(Clone, Default)]
-pub struct Estimates(Arc<Mutex<Known>>);
+pub struct Estimates(Arc<Mutex<EstimateCache>>);
 
 /// A predicate in a database.
 type Predicate = (DatabaseId, TermId);
 
 #[derive(Default)]
-struct Known {
+struct EstimateCache {
     /// Each with the number of facts that it was taken of.
     samples: HashMap<(DatabaseId, Pattern), (u64, Estimate)>,
     /// Each with the entry that was applied then.
@@ -132,7 +132,7 @@ impl Estimates {
         Ok(estimate)
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
+    fn known(&self) -> MutexGuard<'_, EstimateCache> {
         self.0.lock().expect("no holder panics")
     }
 }

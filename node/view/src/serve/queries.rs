@@ -4,7 +4,6 @@
 //! connection that all calls of its api node share.
 
 use beam_wire::internal::HandleInternals;
-use beam_wire::internal::IncomingInternals;
 use super::service::ViewService;
 use super::{crowding, inline};
 use crate::query::ViewData;

@@ -8,7 +8,7 @@ use crate::lookup::{At, Request, read_term};
 use crate::verdicts::checkpoint;
 use crate::verdicts::detach::detach_from_log;
 use crate::verdicts::outcomes::Outcome;
-use beam_remote::copy::target::Target;
+use beam_remote::copy::target::CopyDestination;
 use beam_segments::{Lifetimes, Order};
 use beam_store::{CutOrder, HeldRanges, Store};
 use beam_wire::command::{AccessPath, Builder, Bulk, Command, Fence, PartBuilder, Rejection, Stamp, Verdict, Writer};

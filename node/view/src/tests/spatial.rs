@@ -29,7 +29,7 @@ fn predicate() -> TermId {
 
 /// Which windows of longitudes and latitudes must have an object.
 #[derive(Clone, Copy)]
-enum Place {
+enum Extent {
     /// Those that meet the point, and no others.
     Point([f64; 2]),
     /// At least those that meet the box.
@@ -39,40 +39,40 @@ enum Place {
     Boxless,
 }
 
-impl Place {
+impl Extent {
     fn is_in(self, window: &Window) -> bool {
         let meets = |own| window.boxes.iter().any(|bits| Bounds::from_bits(*bits).meets(&Bounds::around(own)));
         match self {
-            Place::Point(_) | Place::Box(_) if window.system != 0 => window.has_other_systems(),
-            Place::Point([x, y]) => meets([x, y, x, y]),
-            Place::Box(own) => meets(own),
-            Place::OtherSystem => window.has_other_systems(),
-            Place::Boxless => window.has_boxless,
+            Extent::Point(_) | Extent::Box(_) if window.system != 0 => window.has_other_systems(),
+            Extent::Point([x, y]) => meets([x, y, x, y]),
+            Extent::Box(own) => meets(own),
+            Extent::OtherSystem => window.has_other_systems(),
+            Extent::Boxless => window.has_boxless,
         }
     }
 }
 
-fn object(chance: &mut StdRng) -> (Term, Place) {
+fn object(chance: &mut StdRng) -> (Term, Extent) {
     let [x, y] = [(); 2].map(|()| f64::from(chance.random_range(-160..160)) / 4.0);
     let wkt = |text: String| literal(text, "wktLiteral");
     match chance.random_range(0..24) {
-        0 => (wkt(format!("LINESTRING({x} {y}, {} {})", x + 9.0, y + 3.0)), Place::Box([x, y, x + 9.0, y + 3.0])),
-        1 => (wkt(format!("<http://www.opengis.net/def/crs/EPSG/0/4326> POINT({y} {x})")), Place::Point([x, y])),
+        0 => (wkt(format!("LINESTRING({x} {y}, {} {})", x + 9.0, y + 3.0)), Extent::Box([x, y, x + 9.0, y + 3.0])),
+        1 => (wkt(format!("<http://www.opengis.net/def/crs/EPSG/0/4326> POINT({y} {x})")), Extent::Point([x, y])),
         2 => {
-            (literal(format!(r#"{{"type":"Point","coordinates":[{x},{y}]}}"#), "geoJSONLiteral"), Place::Point([x, y]))
+            (literal(format!(r#"{{"type":"Point","coordinates":[{x},{y}]}}"#), "geoJSONLiteral"), Extent::Point([x, y]))
         }
-        3 => (wkt(format!("<urn:system:{x}> POINT(0 0)")), Place::OtherSystem),
+        3 => (wkt(format!("<urn:system:{x}> POINT(0 0)")), Extent::OtherSystem),
         4 => {
-            (literal(format!("<gml:Point><gml:pos>{x} {y}</gml:pos></gml:Point>"), "gmlLiteral"), Place::Point([x, y]))
+            (literal(format!("<gml:Point><gml:pos>{x} {y}</gml:pos></gml:Point>"), "gmlLiteral"), Extent::Point([x, y]))
         }
-        5 => (wkt(format!("POINT({x} 1e999)")), Place::Boxless),
-        6 => (wkt(format!("POINT({x})")), Place::Boxless),
-        7 => (wkt("POLYGON EMPTY".into()), Place::Boxless),
-        8 => (model::term('o', chance.random_range(0..50)), Place::Boxless),
-        9 => (Term::Blank(format!("b{}", chance.random_range(0..50))), Place::Boxless),
+        5 => (wkt(format!("POINT({x} 1e999)")), Extent::Boxless),
+        6 => (wkt(format!("POINT({x})")), Extent::Boxless),
+        7 => (wkt("POLYGON EMPTY".into()), Extent::Boxless),
+        8 => (model::term('o', chance.random_range(0..50)), Extent::Boxless),
+        9 => (Term::Blank(format!("b{}", chance.random_range(0..50))), Extent::Boxless),
         // So many facts have one of these objects that it becomes frequent in a view of one partition.
-        10..18 => (model::term('s', chance.random_range(0..3)), Place::Boxless),
-        _ => (wkt(format!("POINT({x} {y})")), Place::Point([x, y])),
+        10..18 => (model::term('s', chance.random_range(0..3)), Extent::Boxless),
+        _ => (wkt(format!("POINT({x} {y})")), Extent::Point([x, y])),
     }
 }
 
@@ -110,7 +110,7 @@ fn progress(store: &Store) -> BuildProgress {
 async fn compare(
     data: &ViewData,
     facts: &BTreeSet<Fact>,
-    places: &BTreeMap<TermId, Place>,
+    places: &BTreeMap<TermId, Extent>,
     range: Range,
     chance: &mut StdRng,
 ) -> bool {
@@ -139,7 +139,7 @@ async fn compare(
         for term in terms {
             let place = places[&term];
             let may_be_beside =
-                matches!(place, Place::Box(_) | Place::OtherSystem) || data.frequent().has_object(&term);
+                matches!(place, Extent::Box(_) | Extent::OtherSystem) || data.frequent().has_object(&term);
             assert!(range.contains(term.point()) && (place.is_in(window) || may_be_beside), "{term:?} in {window:?}");
         }
     }

@@ -1,7 +1,7 @@
 //! Old versions: of facts that change again and again, and the removal of those that can no longer be read.
 
 use super::*;
-use beam_store::Step;
+use beam_store::ScanStep;
 
 /// A log in which each entry inserts or deletes the same fact.
 fn toggling(times: u64) -> Model {
@@ -51,8 +51,8 @@ fn facts_that_changed_often_are_found_in_a_few_pages() {
         for order in [Order::Spog, Order::Posg, Order::Opsg] {
             let (mut found, mut pages) = (0, 0);
             for mut cursor in store.snapshot().cursors(&Selection::of(order, Lifetimes::at(LogIndex(index)))).unwrap() {
-                while let step @ (Step::Found(_) | Step::Skipped) = cursor.step().unwrap() {
-                    (found, pages) = (found + u64::from(matches!(step, Step::Found(_))), pages + 1);
+                while let step @ (ScanStep::Found(_) | ScanStep::Skipped) = cursor.step().unwrap() {
+                    (found, pages) = (found + u64::from(matches!(step, ScanStep::Found(_))), pages + 1);
                 }
             }
             assert!(found == (index + 1) % 2 && pages <= 3, "{found} in {pages} pages at {index}");

@@ -41,14 +41,14 @@ const ROWS_PER_FACT: usize = 16;
 const FENCED: Verdict = Verdict::Rejected(Rejection::Fenced);
 
 /// What an api node has put before a transaction.
-struct Target {
+struct Preamble {
     fence: Fence,
     envelope: Envelope,
 }
 
-impl Target {
-    fn of(body: &[u8]) -> Target {
-        Target { fence: Fence::of(body), envelope: Envelope::of(body) }
+impl Preamble {
+    fn of(body: &[u8]) -> Preamble {
+        Preamble { fence: Fence::of(body), envelope: Envelope::of(body) }
     }
 
     fn owner(&self, id: TransactionId) -> Owner {
@@ -263,7 +263,7 @@ impl VerdictState {
             return rejected(Rejection::Malformed);
         }
         if let Some(Release { id, up_to }) = Release::of(body) {
-            self.hash -= self.staged.drop_up_to(&Target::of(body).owner(id), up_to);
+            self.hash -= self.staged.drop_up_to(&Preamble::of(body).owner(id), up_to);
             return rejected(Rejection::Malformed);
         }
         let has_limits = in_force >= LIMITS_FORMAT;
@@ -307,14 +307,14 @@ impl VerdictState {
                 Ok(Judged::EpochBegan(begin))
             }
             (Command::Transact(transact), Some(rules)) => {
-                let target = Target::of(body);
+                let target = Preamble::of(body);
                 Ok(match self.refusal(index, rules, &transact, &target) {
                     Some(verdict) => Judged::Refused(verdict),
                     None => self.commit_transact(index, transact, ids, &target),
                 })
             }
             (Command::Bulk(bulk), Some(rules)) => {
-                let target = Target::of(body);
+                let target = Preamble::of(body);
                 if let Some(verdict) = self.refusal(index, rules, &bulk.transact, &target) {
                     return Ok(Judged::Refused(verdict));
                 }
@@ -361,7 +361,7 @@ impl VerdictState {
     }
 
     /// The verdict on a transaction that is not committed; none if it is.
-    fn refusal(&self, index: LogIndex, rules: &Rules, transact: &Transact, target: &Target) -> Option<Verdict> {
+    fn refusal(&self, index: LogIndex, rules: &Rules, transact: &Transact, target: &Preamble) -> Option<Verdict> {
         let Transact { epoch, id, read_index, reads, .. } = transact;
         if *epoch != rules.epoch {
             return Some(Verdict::Rejected(Rejection::WrongEpoch));
@@ -422,7 +422,7 @@ impl VerdictState {
         }
     }
 
-    fn commit_transact(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>, target: &Target) -> Judged {
+    fn commit_transact(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>, target: &Preamble) -> Judged {
         match &target.envelope {
             Envelope::In(database) => Judged::Committed(*database, Box::new(self.commit(index, transact, ids, target))),
             Envelope::Create(database, name) => {
@@ -450,7 +450,7 @@ impl VerdictState {
         }
     }
 
-    fn commit(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>, target: &Target) -> WrittenFacts {
+    fn commit(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>, target: &Preamble) -> WrittenFacts {
         let Transact { id, terms, deletes, inserts, .. } = transact;
         let owner = target.owner(id);
         self.change_marks(owner.database, |marks| {
@@ -475,7 +475,7 @@ impl VerdictState {
         bulk: Bulk,
         ids: Vec<TermId>,
         deletes: bool,
-        target: &Target,
+        target: &Preamble,
     ) -> CommittedBulk {
         let Bulk { transact, clears, parts } = bulk;
         let owner = target.owner(transact.id);

@@ -3,7 +3,7 @@
 use beam_client_core::internal::BackupCalls;
 use super::{run_drill, standby, take_over};
 use crate::check::Checker;
-use crate::check::log::{Logs, Step};
+use crate::check::log::{Logs, LogSlot};
 use crate::operator::repair;
 use crate::site::Site;
 use anyhow::{Context, Result, ensure};
@@ -38,7 +38,7 @@ pub async fn is_intact(site: &Site, at_least: Option<Version>) {
             for (index, entry) in (chunk.first.0..).zip(entries(env, &bucket, &catalog, chunk).await?) {
                 let version = Version { epoch: chunk.epoch, index: LogIndex(index) };
                 let served = site.recorder.logs.borrow().step(version);
-                ensure!(served == Some(Step::Entry(entry)), "{} has another entry at {version}", chunk.object());
+                ensure!(served == Some(LogSlot::Entry(entry)), "{} has another entry at {version}", chunk.object());
             }
         }
         Ok(())

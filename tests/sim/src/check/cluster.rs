@@ -1,6 +1,5 @@
 //! The checks that look at the running cluster.
 
-use beam_client_core::internal::StatusCalls;
 use super::{Checker, Seen};
 use crate::chance::Chance;
 use crate::operator::{databases, operations, repair};

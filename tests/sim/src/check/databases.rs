@@ -2,7 +2,7 @@
 
 use super::Seen;
 use super::history::Call;
-use super::log::Step;
+use super::log::LogSlot;
 use super::replay::Replay;
 use crate::operator::databases::{self, COPIER};
 use crate::work::data;
@@ -77,7 +77,7 @@ impl Milestone {
 }
 
 /// Whether an entry belongs to a copy. It inserts the marks of other writes again.
-pub fn is_of_copy(step: &Step) -> bool {
-    let Step::Entry(Entry::Data { body, .. }) = step else { return false };
+pub fn is_of_copy(step: &LogSlot) -> bool {
+    let LogSlot::Entry(Entry::Data { body, .. }) = step else { return false };
     Stamp::split(body).and_then(|(stamp, _)| stamp.writer.user).is_some_and(|user| user.as_str() == COPIER)
 }

@@ -27,7 +27,7 @@ pub struct Origin {
 
 /// What an index of a log stands for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum LogSlot {
     Entry(Entry),
     /// A recovery from views begins this epoch.
     Rebase(Epoch),
@@ -100,7 +100,7 @@ impl Logs {
     }
 
     /// The log of an epoch from index 1 on, as far as it was served without a gap.
-    pub fn of(&self, epoch: Epoch) -> Vec<Step> {
+    pub fn of(&self, epoch: Epoch) -> Vec<LogSlot> {
         (1..).map_while(|index| self.step(Version { epoch, index: LogIndex(index) })).collect()
     }
 
@@ -124,14 +124,14 @@ impl Logs {
         true
     }
 
-    pub fn step(&self, version: Version) -> Option<Step> {
+    pub fn step(&self, version: Version) -> Option<LogSlot> {
         let origin = self.origins.get(&version.epoch);
         if origin.is_some_and(|origin| origin.is_from_views && version.index == origin.kept.next()) {
-            return Some(Step::Rebase(version.epoch));
+            return Some(LogSlot::Rebase(version.epoch));
         }
         let inherited =
             || self.step(Version { epoch: origin.filter(|origin| version.index <= origin.kept)?.parent, ..version });
-        self.served.get(&version).cloned().map(Step::Entry).or_else(inherited)
+        self.served.get(&version).cloned().map(LogSlot::Entry).or_else(inherited)
     }
 }
 

@@ -2,7 +2,7 @@
 //! commands and the hashes of access paths with the views.
 
 use beam_wire::internal::AccessPathInternals;
-use super::log::Step;
+use super::log::LogSlot;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::Fence;
 use beam_wire::command::{
@@ -53,7 +53,7 @@ impl Difference {
 }
 
 /// What a transaction writes.
-pub struct Written {
+pub struct WriteSet {
     pub database: DatabaseId,
     pub deletes: Vec<Quad>,
     pub inserts: Vec<Quad>,
@@ -109,11 +109,11 @@ impl Model {
     }
 
     /// Judges the next entry, without changing the facts. None if it is no transaction.
-    pub fn judge(&mut self, index: u64, step: &Step) -> Option<Result<Written, Verdict>> {
+    pub fn judge(&mut self, index: u64, step: &LogSlot) -> Option<Result<WriteSet, Verdict>> {
         let body = match step {
-            Step::Entry(Entry::Data { body, .. }) => body,
-            Step::Entry(Entry::Skip) => return None,
-            Step::Rebase(epoch) => {
+            LogSlot::Entry(Entry::Data { body, .. }) => body,
+            LogSlot::Entry(Entry::Skip) => return None,
+            LogSlot::Rebase(epoch) => {
                 (self.epoch, self.known_from) = (Some(*epoch), index);
                 for database in self.databases.values_mut() {
                     (database.cleared, database.marked) = (index - 1, 0);
@@ -169,7 +169,7 @@ impl Model {
         transact: &Transact,
         clears: &[GraphPattern],
         parts: &[LogIndex],
-    ) -> Result<Written, Verdict> {
+    ) -> Result<WriteSet, Verdict> {
         let (envelope, fence) = (Envelope::of(body), Fence::of(body));
         let id = envelope.database();
         let new = self.admit(index, &envelope)?;
@@ -211,7 +211,7 @@ impl Model {
             database.marked = index;
         }
 
-        let mut written = Written { database: id, deletes: Vec::new(), inserts: Vec::new() };
+        let mut written = WriteSet { database: id, deletes: Vec::new(), inserts: Vec::new() };
         if envelope == Envelope::Drop(id) {
             database.dropped = Some(index);
             written.deletes.extend(database.facts.iter().cloned());

@@ -1,7 +1,7 @@
 //! Compares answers about the past, and reverts, with the model.
 
 use super::history::Call;
-use super::log::Step;
+use super::log::LogSlot;
 use super::model::Difference;
 use super::replay::Replay;
 use crate::work::data::Quad;
@@ -86,7 +86,7 @@ impl Asked {
     }
 
     /// The list may end early, where the history of the views does.
-    fn is_history(&self, history: &History, steps: &[Step], differences: &[Difference]) -> bool {
+    fn is_history(&self, history: &History, steps: &[LogSlot], differences: &[Difference]) -> bool {
         let effect = |index: usize| (index, self.net(&differences[index - 1..index]));
         let all = (self.after.index.0 as usize + 1..=differences.len()).rev().map(effect);
         let mut right = all.filter(|(_, effect)| *effect != Difference::default());
@@ -121,7 +121,7 @@ impl Asked {
     }
 }
 
-fn stamp(step: &Step) -> Option<Stamp> {
-    let Step::Entry(Entry::Data { body, .. }) = step else { return None };
+fn stamp(step: &LogSlot) -> Option<Stamp> {
+    let LogSlot::Entry(Entry::Data { body, .. }) = step else { return None };
     Stamp::split(body).map(|(stamp, _)| stamp)
 }

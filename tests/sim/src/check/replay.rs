@@ -1,6 +1,6 @@
 //! The log of one epoch, applied to the model: which databases each version has, and what each entry has changed in them.
 
-use super::log::Step;
+use super::log::LogSlot;
 use super::model::{Difference, Model};
 use crate::work::data::Facts;
 use beam_wire::Version;
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 pub struct Replay {
     /// From index 1 on.
-    pub steps: Vec<Step>,
+    pub steps: Vec<LogSlot>,
     /// After the last entry that was pushed.
     pub model: Model,
     /// For each database, what each entry from index 1 on has changed in it.
@@ -19,7 +19,7 @@ pub struct Replay {
 }
 
 impl Replay {
-    pub fn new(steps: Vec<Step>) -> Replay {
+    pub fn new(steps: Vec<LogSlot>) -> Replay {
         let differences = [(DatabaseId::DEFAULT, Vec::new())].into();
         Replay { steps, model: Model::new(), differences, commits: BTreeMap::new() }
     }

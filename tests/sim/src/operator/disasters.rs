@@ -13,7 +13,7 @@ use crate::site::{Hold, Machine, Site, names};
 use anyhow::{Context, Result, ensure};
 use beam_backup::directory::database::{check, log_in};
 use beam_backup::directory::fill::fill;
-use beam_backup::restore::Target;
+use beam_backup::restore::NewLog;
 use beam_backup::directory::restore;
 use beam_control::health::Severity;
 use beam_disk::sim::Loss;
@@ -122,7 +122,7 @@ pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Resu
     }
     let topology = site.topology();
     let founder = topology.nodes_with(Role::Log).next().context("there is no log node")?;
-    let target = Target {
+    let target = NewLog {
         disk: site.cluster.borrow().disk(&founder.name).context("it has no disk")?,
         options: log_options(&topology, founder).store,
         node: LogNode { node: founder.name.clone(), datacenter: founder.datacenter.clone() },

@@ -1,6 +1,5 @@
 //! After the faults: the operator runs `beam status` again and again, and does what it says.
 
-use beam_client_core::internal::StatusCalls;
 use super::disasters::recover;
 use super::operations::{add_log_node, renew_certificates, repartition};
 use crate::check::Checker;

@@ -1,9 +1,8 @@
 //! One of the clusters around the bucket: its disks and the processes of its nodes.
 
-use beam_wire::internal::DirectoryInternals;
 use super::client::{self, RunningClient};
 use super::snapshot::Snapshot;
-use super::standing::Standing;
+use super::ownership::Standing;
 use super::writers::Writers;
 use super::{SharedBucket, spawn};
 use crate::chance::Chance;

@@ -1,6 +1,5 @@
 //! The events in which a cluster loses its data or its way to the bucket, and what the operator does then.
 
-use beam_wire::internal::DirectoryInternals;
 use super::cluster::Cluster;
 use super::events::{fail_requests, restore, restore_elsewhere};
 use super::snapshot::Snapshot;

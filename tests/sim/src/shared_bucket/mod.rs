@@ -14,10 +14,9 @@ mod disasters;
 mod events;
 mod ledger;
 mod snapshot;
-mod standing;
+mod ownership;
 mod writers;
 
-use beam_wire::internal::DirectoryInternals;
 use crate::chance::Chance;
 use crate::check::Checker;
 use crate::recorder::Recorder;

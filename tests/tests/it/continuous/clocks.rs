@@ -1,6 +1,5 @@
 //! With a wrong clock, a restore by time is exact or refused, and pruning keeps what it should.
 
-use beam_client_core::internal::CatalogCalls;
 use super::{Site, fails_with, single, story};
 use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::Goal;

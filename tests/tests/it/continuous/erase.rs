@@ -1,6 +1,5 @@
 //! An erasure reaches those who read the backup.
 
-use beam_client_core::internal::CatalogCalls;
 use super::{PATIENCE, Site, connect, single, story};
 use crate::erase::nodes_having;
 use anyhow::{Result, ensure};

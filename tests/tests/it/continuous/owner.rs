@@ -1,7 +1,6 @@
 //! A backup has one owner, whatever other clusters do with its URL.
 
 use beam_client_core::internal::StatusCalls;
-use beam_client_core::internal::CatalogCalls;
 use super::{PATIENCE, Site, connect, fails_with, single, small, story};
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;

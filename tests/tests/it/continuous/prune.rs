@@ -1,6 +1,5 @@
 //! Pruning keeps every kept time restorable.
 
-use beam_client_core::internal::CatalogCalls;
 use super::{Site, single, story};
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;

@@ -1,6 +1,5 @@
 //! Damage and changed keys: what still restores, what the status says, and what a writer repairs.
 
-use beam_client_core::internal::CatalogCalls;
 use super::{fails_with, single, story};
 use anyhow::{Context, ensure};
 use beam_backup::bucket::memory::Memory;

@@ -1,6 +1,5 @@
 //! Writers keep a backup up to date, and the cluster waits for them.
 
-use beam_client_core::internal::CatalogCalls;
 use super::{PATIENCE, connect, single, small, story};
 use anyhow::{Context, ensure};
 use beam_backup::continuous::ContinuousError;

@@ -1,6 +1,5 @@
 //! A log node with damaged files rebuilds itself.
 
-use beam_client_core::internal::StatusCalls;
 use super::{Site, findings, two_and_a_witness};
 use anyhow::{Context, Result};
 use beam_disk::Disk;

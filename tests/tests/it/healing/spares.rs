@@ -1,6 +1,5 @@
 //! Spares take over from dead replicas.
 
-use beam_client_core::internal::StatusCalls;
 use super::{PATIENCE, Site, findings, two_and_a_witness};
 use anyhow::Result;
 use beam_control::health::Health;

@@ -1,6 +1,5 @@
 //! Spare log nodes replace dead voters.
 
-use beam_client_core::internal::StatusCalls;
 use super::{Site, two_and_a_witness};
 use anyhow::Result;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};

@@ -1,6 +1,5 @@
 //! An operator who knows nothing but the remedies.
 
-use beam_client_core::internal::StatusCalls;
 use super::site::{PATIENCE, Site, text};
 use anyhow::{Context, Result, ensure};
 use beam_backup::directory::fill::fill;

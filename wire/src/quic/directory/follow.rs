@@ -1,7 +1,7 @@
 //! Keeps a directory in step with a topology that changes.
 
 use crate::internal::PeersInternals;
-use super::{Background, Directory, Known, NodeAddress, Service, resolve};
+use super::{Background, Directory, DirectoryState, NodeAddress, Service, resolve};
 use crate::env::{Env, Task};
 use crate::identity::Role;
 use crate::ids::Name;
@@ -67,7 +67,7 @@ pub impl Directory {
 /// The task that follows the topology.
 struct Follower {
     env: Env,
-    known: Arc<Known>,
+    known: Arc<DirectoryState>,
     /// The task must not keep the directory alive.
     background: Weak<Background>,
     roles: Vec<Role>,
@@ -133,7 +133,7 @@ impl Follower {
 
 impl Background {
     /// Takes over the datacenters and the nodes of a topology, and asks DNS again. Nodes of the `kept` roles stay.
-    fn take_over(&self, known: &Arc<Known>, topology: &Arc<Topology>, kept: &[Role]) {
+    fn take_over(&self, known: &Arc<DirectoryState>, topology: &Arc<Topology>, kept: &[Role]) {
         let mut table = known.table();
         let before = std::mem::take(&mut table.services);
         table.former.extend(nodes_with(&before, Role::Log).into_iter().map(|node| (node.node.clone(), node)));

@@ -3,7 +3,6 @@
 //!
 //! A second frame follows each hello, with the calls that its sender supports. Version 0.1.0 neither sends nor reads it.
 
-use crate::internal::PeerInternals;
 use super::{Peers, Target};
 use crate::codec;
 use crate::error::{CallError, Code};

@@ -34,7 +34,7 @@ struct Taken {
 /// What to do with a first packet.
 pub(super) enum Admission {
     /// Begin the handshake. Its place is free again when this is dropped.
-    Accept(Place),
+    Accept(HandshakeSlot),
     /// Ask for another packet, with proof of the address.
     Validate,
     /// Tell the peer to try again later.
@@ -42,7 +42,7 @@ pub(super) enum Admission {
 }
 
 /// A taken place.
-pub(super) struct Place {
+pub(super) struct HandshakeSlot {
     places: Arc<Places>,
     address: IpAddr,
     is_validated: bool,
@@ -64,7 +64,7 @@ impl Places {
         taken.all += 1;
         taken.unvalidated += usize::from(!is_validated);
         *taken.each.entry(address).or_default() += 1;
-        Admission::Accept(Place { places: self.clone(), address, is_validated })
+        Admission::Accept(HandshakeSlot { places: self.clone(), address, is_validated })
     }
 
     fn taken(&self) -> MutexGuard<'_, Taken> {
@@ -72,7 +72,7 @@ impl Places {
     }
 }
 
-impl Drop for Place {
+impl Drop for HandshakeSlot {
     fn drop(&mut self) {
         let mut taken = self.places.taken();
         taken.all -= 1;
@@ -98,7 +98,7 @@ fn network_of(address: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
 
-    fn take(places: &Arc<Places>, from: &str, is_validated: bool) -> Option<Place> {
+    fn take(places: &Arc<Places>, from: &str, is_validated: bool) -> Option<HandshakeSlot> {
         match places.admit(from.parse().unwrap(), is_validated) {
             Admission::Accept(place) => Some(place),
             Admission::Validate => None,
@@ -110,7 +110,7 @@ mod tests {
     }
 
     /// As many places as an address can get.
-    fn take_all(places: &Arc<Places>, from: &str, is_validated: bool) -> Vec<Place> {
+    fn take_all(places: &Arc<Places>, from: &str, is_validated: bool) -> Vec<HandshakeSlot> {
         std::iter::from_fn(|| take(places, from, is_validated)).collect()
     }
 
@@ -123,7 +123,7 @@ mod tests {
         assert_eq!(second.len(), PLACES / 4);
         // Another address of the same network has no share of its own.
         assert!(take(&places, "2001:db8::2", true).is_none());
-        let honest: Vec<Place> = (3..13).filter_map(|i| take(&places, &format!("192.0.2.{i}"), true)).collect();
+        let honest: Vec<HandshakeSlot> = (3..13).filter_map(|i| take(&places, &format!("192.0.2.{i}"), true)).collect();
         assert_eq!(honest.len(), 10);
         drop((first, second, honest));
         assert_eq!(take_all(&places, "192.0.2.1", true).len(), PLACES / 2);
@@ -133,7 +133,7 @@ mod tests {
     fn forged_addresses_take_few_places() {
         let places = Arc::new(Places::default());
         assert_eq!(take_all(&places, "192.0.2.1", false).len(), UNVALIDATED_EACH);
-        let forged: Vec<Place> = (0..255).filter_map(|i| take(&places, &format!("198.51.100.{i}"), false)).collect();
+        let forged: Vec<HandshakeSlot> = (0..255).filter_map(|i| take(&places, &format!("198.51.100.{i}"), false)).collect();
         assert_eq!(forged.len(), UNVALIDATED_MAX);
         assert!(take(&places, "203.0.113.1", false).is_none());
         assert!(take(&places, "203.0.113.1", true).is_some());

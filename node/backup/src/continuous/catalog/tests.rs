@@ -57,7 +57,7 @@ fn an_epoch_has_only_what_it_has_kept_of_earlier_ones() {
 
 /// Adds a chunk of epoch 1, with its claim, its entries and the marks around them.
 fn add(catalog: &mut Catalog, claim: u64, [first, last]: [u64; 2], [before, after]: [u64; 2]) -> ChunkName {
-    let link = Some(Link { earliest: Timestamp(0), claim, keys: 0, before: Mark(before), after: Mark(after) });
+    let link = Some(Link { earliest: Timestamp(0), claim, keys: 0, before: EntryHash(before), after: EntryHash(after) });
     let chunk = ChunkName { epoch: Epoch(1), last: LogIndex(last), first: LogIndex(first), time: None, id: 0, link };
     catalog.chunks.insert(chunk, 1);
     chunk
@@ -102,7 +102,7 @@ fn names_are_stable() {
     let linked = add(&mut Catalog::default(), 3, [1, 4], [5, 6]);
     assert_eq!(ChunkName::parse("log/1/00000000000000000004-1-0-0-0-3-0-5-6"), Some(linked));
     let sign = SignName::parse("owner/00000000000000000003-0000000002-7-22-6-8-9").unwrap();
-    assert_eq!((sign.claim, sign.version, sign.mark, sign.writer), (3, base.version, Mark(6), 8));
+    assert_eq!((sign.claim, sign.version, sign.mark, sign.writer), (3, base.version, EntryHash(6), 8));
     for other in
         ["log/7/30-16-0-0", "log/7/00000000000000000015-16-0-0", "log/notes.txt", "log/7/00000000000000000030-16-0-0#1"]
     {

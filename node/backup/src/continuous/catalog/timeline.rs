@@ -1,10 +1,10 @@
 //! The chunks that make up the history of an epoch.
 //!
-//! They are chosen from the newest entry backwards, each by the [`Mark`] that the one after it names. So a chunk that a clone
+//! They are chosen from the newest entry backwards, each by the [`EntryHash`] that the one after it names. So a chunk that a clone
 //! or an outbid writer has left is no part of any timeline.
 
 use super::Catalog;
-use crate::continuous::names::{BaseName, ChunkName, Mark};
+use crate::continuous::names::{BaseName, ChunkName, EntryHash};
 use beam_wire::message::log::{EpochStart, shared_up_to};
 use beam_wire::{LogIndex, Timestamp};
 use std::cmp::Reverse;
@@ -49,7 +49,7 @@ impl Catalog {
         let chosen = choose(self.chunks.iter().filter_map(shared).collect(), |index| {
             let is_there = |epoch, last| last == index && shared_up_to(epochs, epoch) >= Some(index);
             let head = heads.values().filter(|head| is_there(head.version.epoch, head.version.index)).max();
-            head.map_or(Mark::UNKNOWN, |head| head.mark)
+            head.map_or(EntryHash::UNKNOWN, |head| head.mark)
         });
 
         let run = |spans: &[Span]| {
@@ -64,7 +64,7 @@ impl Catalog {
 }
 
 /// Spans that do not overlap, in order. `mark_of_head` is the mark with which a run that ends at an index must end.
-fn choose(mut waiting: Vec<Span>, mark_of_head: impl Fn(LogIndex) -> Mark) -> Vec<Span> {
+fn choose(mut waiting: Vec<Span>, mark_of_head: impl Fn(LogIndex) -> EntryHash) -> Vec<Span> {
     waiting.sort_by_key(|span| span.last);
     let mut chosen = Vec::new();
     // The spans that have the entry `index`.
@@ -88,7 +88,7 @@ fn choose(mut waiting: Vec<Span>, mark_of_head: impl Fn(LogIndex) -> Mark) -> Ve
 }
 
 /// A chunk that ends with the wanted mark, or else one of the highest claim. Among those, a combined chunk replaces its small ones.
-fn best_of(candidates: &[Span], index: LogIndex, wanted: Mark) -> Option<Span> {
+fn best_of(candidates: &[Span], index: LogIndex, wanted: EntryHash) -> Option<Span> {
     let rank = |span: &Span| {
         let is_linked = wanted.is_known() && span.mark_after() == wanted;
         let trust = if is_linked { u64::MAX } else { span.chunk.claim() };
@@ -155,8 +155,8 @@ impl Span {
     }
 
     /// The mark of its last entry, if the chunk's name shows that.
-    pub(in crate::continuous) fn mark_after(&self) -> Mark {
-        if self.last == self.chunk.last { self.chunk.mark_after() } else { Mark::UNKNOWN }
+    pub(in crate::continuous) fn mark_after(&self) -> EntryHash {
+        if self.last == self.chunk.last { self.chunk.mark_after() } else { EntryHash::UNKNOWN }
     }
 
     /// Its newest time, if the chunk's name shows that.

@@ -1,12 +1,12 @@
 //! How a writer gets a claim, and how it keeps one.
 
 use super::cluster::{ANSWER_WITHIN, Cluster};
-use super::title::{Continuation, check_history, objection, refused, standing_fence};
+use super::continuity::{Continuation, check_history, objection, refused, standing_fence};
 use crate::bucket::Bucket;
 use crate::continuous::catalog::{Catalog, EpochRecord, RecordNotes, Span};
 use crate::continuous::chunks::Author;
 use crate::continuous::keys::warn_of_dropped_keys;
-use crate::continuous::names::{ChunkName, Mark, OWNER, SignName, claim_object, claim_of, epoch_object};
+use crate::continuous::names::{ChunkName, EntryHash, OWNER, SignName, claim_object, claim_of, epoch_object};
 use crate::continuous::{ContinuousError, Result, now};
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
@@ -246,7 +246,7 @@ async fn with_unconfirmed_chunk(catalog: &Catalog, cluster: &Cluster, from: Cont
     let mut own = catalog.chunks.keys().filter(|chunk| chunk.epoch == cluster.record.epoch());
     let Some(chunk) = own.rfind(continues) else { return Ok(from) };
 
-    let in_log = cluster.place(chunk.last).await?.and_then(|place| place.proposed).map(Mark::of);
+    let in_log = cluster.place(chunk.last).await?.and_then(|place| place.proposed).map(EntryHash::of);
     let longer = Continuation { index: chunk.last, mark: chunk.mark_after(), is_doubtful: false };
     Ok(if in_log == Some(longer.mark) { longer } else { from })
 }

@@ -3,7 +3,7 @@
 //! Stores offer no lock that can be trusted, so writers follow Paxos, with the bucket as its only acceptor:
 //!
 //! 1. A writer puts a *claim* with a number above all others, and then lists the backup.
-//! 2. It checks its cluster's [`title`] to what it has found, and puts a *sign* that names the entry which it continues.
+//! 2. It checks its cluster's [`continuity`] to what it has found, and puts a *sign* that names the entry which it continues.
 //! 3. After that sign, and after each chunk, it looks for a higher claim. Only if there is none, it confirms what it has put.
 //!
 //! A later claimant therefore finds all that was confirmed, and readers follow the highest claim that has a sign or a chunk. No
@@ -14,8 +14,8 @@
 
 mod claim;
 mod cluster;
-mod title;
+mod continuity;
 
 pub(super) use claim::{Claim, Claimant};
 pub(super) use cluster::Cluster;
-pub(super) use title::{Continuation, check_history};
+pub(super) use continuity::{Continuation, check_history};

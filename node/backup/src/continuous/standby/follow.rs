@@ -6,7 +6,7 @@
 use super::head::Head;
 use super::{Limit, StandbyLog};
 use crate::continuous::catalog::{EpochRecord, Goal, Point};
-use crate::continuous::names::Mark;
+use crate::continuous::names::EntryHash;
 use crate::continuous::watch::Watch;
 use crate::continuous::{ContinuousError, Result, chunks};
 use beam_remote::view::Views;
@@ -225,7 +225,7 @@ impl Follower<'_> {
 
         let timeline = self.watch.catalog().timeline(&point.record.epochs);
         let found = chunks::mark_at(&self.log.env, &self.log.bucket, head.log, &timeline, index).await?;
-        match found.contradicts(Mark(mark)) {
+        match found.contradicts(EntryHash(mark)) {
             true => Err(self.refusal(head, "goes on with other entries than this standby has applied")),
             false => Ok(()),
         }

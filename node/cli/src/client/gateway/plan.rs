@@ -10,11 +10,11 @@ use std::time::Duration;
 #[derive(Deserialize)]
 struct Plan {
     version: String,
-    operators: Vec<Step>,
+    operators: Vec<PlanRow>,
 }
 
 #[derive(Deserialize)]
-struct Step {
+struct PlanRow {
     depth: u16,
     label: String,
     estimate: Option<u64>,
@@ -29,7 +29,7 @@ pub async fn plan(gateway: &Gateway, request: Request) -> Result<QueryPlan> {
     if operators.iter().any(|step| step.estimate.is_none()) {
         note("The estimates are shown as 0, because only a token that may read all graphs gets them.");
     }
-    let operator = |step: Step| Operator {
+    let operator = |step: PlanRow| Operator {
         depth: step.depth.into(),
         label: step.label,
         estimate: step.estimate.unwrap_or_default(),

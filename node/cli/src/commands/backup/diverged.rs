@@ -8,7 +8,6 @@ mod applied;
 pub mod apply;
 mod saved;
 
-use beam_client_core::internal::BackupCalls;
 use super::bucket::BucketArgs;
 use crate::client::connection::{Connection, topology_at};
 use crate::commands::export::catalog_at;

@@ -1,7 +1,7 @@
 //! `beam cert renew`: replaces the certificates that near their end, by new files or through the cluster.
 
 use super::publish::Cluster;
-use super::{Common, Written};
+use super::{Common, FileReport};
 use anyhow::{Context, Result, bail, ensure};
 use beam_certs::{
     Authority, CertError, CertificateReport, Issuer, ROLL_AUTHORITY, Validity, authority_days_left, inspect,
@@ -38,7 +38,7 @@ pub fn run(env: &Env, args: &Args) -> Result<()> {
         });
     }
 
-    let mut written = Written::new(&args.common, dir);
+    let mut written = FileReport::new(&args.common, dir);
     for report in &wanted {
         let invalid = || format!("{} has no valid identity: {}", report.file, report.names);
         let principal = report.principal.as_ref().with_context(invalid)?;
@@ -84,7 +84,7 @@ async fn with_same_keys(env: &Env, args: &Args, wanted: &[CertificateReport], cl
     cluster.exchange_revocations(dir).await?;
     let authority = Authority::load(dir)?;
 
-    let mut written = Written::new(&args.common, dir);
+    let mut written = FileReport::new(&args.common, dir);
     let mut revoked = Vec::new();
     let mut errors = Vec::new();
     for report in wanted {

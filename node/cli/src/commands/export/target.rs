@@ -55,7 +55,7 @@ impl ValueEnum for Format {
 }
 
 /// Where an export goes. Dropping it, or its writers, removes what is unfinished.
-pub enum Target {
+pub enum ExportOutput {
     /// None once its writer is taken.
     Rdf(Option<Box<Quads<Output>>>),
     Parquet(ParquetDirectory),
@@ -66,25 +66,25 @@ pub enum Writer {
     Parquet(Box<ParquetWriter>),
 }
 
-impl Target {
+impl ExportOutput {
     /// Without a path, RDF goes to standard output. `one_graph` is as in [`Quads::new`].
-    pub fn create(format: Format, path: Option<&Path>, one_graph: bool) -> io::Result<Target> {
+    pub fn create(format: Format, path: Option<&Path>, one_graph: bool) -> io::Result<ExportOutput> {
         match format {
             Format::Rdf(format) => {
                 let output = path.map_or_else(|| Ok(Output::stdout()), Output::create)?;
-                Ok(Target::Rdf(Some(Quads::new(format, one_graph, output).into())))
+                Ok(ExportOutput::Rdf(Some(Quads::new(format, one_graph, output).into())))
             }
-            Format::Parquet => ParquetDirectory::create(path.ok_or(io::ErrorKind::NotADirectory)?).map(Target::Parquet),
+            Format::Parquet => ParquetDirectory::create(path.ok_or(io::ErrorKind::NotADirectory)?).map(ExportOutput::Parquet),
         }
     }
 
     /// The writers of a version: one for RDF, and up to one for each of the `cores` for Parquet. It is called once.
     pub fn writers(&mut self, at: Version, prefixes: BTreeMap<String, String>, cores: usize) -> Vec<Writer> {
         match self {
-            Target::Rdf(quads) => {
+            ExportOutput::Rdf(quads) => {
                 Vec::from_iter(quads.take().map(|quads| Writer::Rdf(quads.with_prefixes(prefixes).into())))
             }
-            Target::Parquet(directory) => {
+            ExportOutput::Parquet(directory) => {
                 (0..cores.min(PARQUET_WRITERS_MAX)).map(|_| Writer::Parquet(directory.writer(at).into())).collect()
             }
         }
@@ -100,8 +100,8 @@ impl Target {
             }
         }
         match self {
-            Target::Rdf(_) => Ok(()),
-            Target::Parquet(directory) => Ok(directory.finish(of_directory)?),
+            ExportOutput::Rdf(_) => Ok(()),
+            ExportOutput::Parquet(directory) => Ok(directory.finish(of_directory)?),
         }
     }
 }

@@ -4,7 +4,7 @@ use crate::client::connection::topology_at;
 use crate::commands::backup::restoring::{BackupArgs, RestoreArgs, Restoring, VerifyArgs};
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::directory::manifest::Manifest;
-use beam_backup::restore::{Restored, Target};
+use beam_backup::restore::{Restored, NewLog};
 use beam_backup::directory::restore;
 use beam_backup::directory::verify::{Damage, verify};
 use beam_backup::directory::write::{Added, back_up};
@@ -138,7 +138,7 @@ pub async fn make_log(
     let disk = Arc::new(Directory::open(&making.unfinished)?);
     let options = log_options(topology, node).store;
     let seed = LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };
-    let target = Target { disk, options, node: seed, body: begin_body };
+    let target = NewLog { disk, options, node: seed, body: begin_body };
     let progress = ProgressBar::new_spinner();
     progress.enable_steady_tick(Duration::from_millis(200));
     let report = |at: LogIndex| progress.set_message(format!("entry {at}"));

@@ -2,7 +2,6 @@
 //!
 //! The port is open for as long as the process runs. So a node that takes long to open its data, or restarts its roles, is live.
 
-use beam_client_core::internal::StatusCalls;
 use crate::exit::with_port_hint;
 use crate::output::logging::note;
 use anyhow::{Context, Result};

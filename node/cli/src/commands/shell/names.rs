@@ -22,12 +22,12 @@ pub struct Wanted<'a> {
     pub typed: &'a str,
     prefix: &'a str,
     namespace: &'a str,
-    place: Place,
+    place: ExpectedName,
 }
 
 /// What is expected where a name stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum ExpectedName {
     Class,
     Predicate,
     Graph,
@@ -43,18 +43,18 @@ impl<'a> Wanted<'a> {
         let (before, typed) = text.split_at(start);
         let (prefix, _) = typed.split_once(':').filter(|_| !before.ends_with(['<', '?', '$', '"', '\'']))?;
         let (_, namespace) = prefixes.iter().find(|(name, _)| *name == prefix)?;
-        Some(Wanted { typed, prefix, namespace, place: Place::after(before) })
+        Some(Wanted { typed, prefix, namespace, place: ExpectedName::after(before) })
     }
 
     /// A query for the IRIs at a place that begin as this name does.
-    fn query(&self, place: Place) -> String {
+    fn query(&self, place: ExpectedName) -> String {
         let some =
             |pattern: &str| format!("{{ SELECT DISTINCT ?name {{ SELECT ?name {{ {pattern} }} LIMIT {FACTS_MAX} }} }}");
         let names = match place {
-            Place::Class => some("?s a ?name"),
-            Place::Predicate => some("?s ?name ?o"),
-            Place::Graph => some("GRAPH ?name { ?s ?p ?o }"),
-            Place::Any => ["?s ?name ?o", "?name ?p ?o", "?s ?p ?name"].map(some).join(" UNION "),
+            ExpectedName::Class => some("?s a ?name"),
+            ExpectedName::Predicate => some("?s ?name ?o"),
+            ExpectedName::Graph => some("GRAPH ?name { ?s ?p ?o }"),
+            ExpectedName::Any => ["?s ?name ?o", "?name ?p ?o", "?s ?p ?name"].map(some).join(" UNION "),
         };
         // Neither part has a quotation mark: a namespace is an IRI, and the rest is left out here.
         let local = self.typed[self.prefix.len() + 1..].replace(['\\', '"'], "");
@@ -84,9 +84,9 @@ fn is_plain(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '_' | '-' | '.' | ':' | '%')
 }
 
-impl Place {
+impl ExpectedName {
     /// Judges by the last two words of the text before a name.
-    fn after(text: &str) -> Place {
+    fn after(text: &str) -> ExpectedName {
         let spaced = text.replace('{', " { ");
         let mut words = spaced.split_whitespace().rev();
         let last = words.next().unwrap_or_default();
@@ -94,11 +94,11 @@ impl Place {
         let follows_subject =
             !begins_triple(last) && !last.ends_with(['(', ',']) && words.next().is_some_and(begins_triple);
         match last.to_ascii_uppercase().as_str() {
-            "A" | "RDF:TYPE" => Place::Class,
-            "GRAPH" | "FROM" | "NAMED" | "WITH" | "USING" | "INTO" => Place::Graph,
-            _ if last.ends_with("^^") => Place::Any,
-            _ if follows_subject || last.ends_with([';', '[', '/', '|', '^']) => Place::Predicate,
-            _ => Place::Any,
+            "A" | "RDF:TYPE" => ExpectedName::Class,
+            "GRAPH" | "FROM" | "NAMED" | "WITH" | "USING" | "INTO" => ExpectedName::Graph,
+            _ if last.ends_with("^^") => ExpectedName::Any,
+            _ if follows_subject || last.ends_with([';', '[', '/', '|', '^']) => ExpectedName::Predicate,
+            _ => ExpectedName::Any,
         }
     }
 }
@@ -108,8 +108,8 @@ impl Place {
 pub async fn find(client: &Client, wanted: &Wanted<'_>) -> (Vec<String>, bool) {
     let mut names = BTreeSet::new();
     let mut searched = search(client, wanted, wanted.place, &mut names).await;
-    if searched.is_ok() && names.is_empty() && wanted.place != Place::Any {
-        searched = search(client, wanted, Place::Any, &mut names).await;
+    if searched.is_ok() && names.is_empty() && wanted.place != ExpectedName::Any {
+        searched = search(client, wanted, ExpectedName::Any, &mut names).await;
     }
     if let Err(error) = &searched {
         tracing::debug!("Tab has not read all names: {error}");
@@ -121,7 +121,7 @@ pub async fn find(client: &Client, wanted: &Wanted<'_>) -> (Vec<String>, bool) {
 async fn search(
     client: &Client,
     wanted: &Wanted<'_>,
-    place: Place,
+    place: ExpectedName,
     names: &mut BTreeSet<String>,
 ) -> Result<(), ClientError> {
     let statement = Statement::new(own_statement(&wanted.query(place))).union_default_graph(true).infer(false);
@@ -143,14 +143,14 @@ mod tests {
     fn the_words_before_a_name_say_what_is_expected() {
         let prefixes = Prefixes::common();
         for (text, typed, place) in [
-            ("ASK { ?s rdfs:la", "rdfs:la", Place::Predicate),
-            ("ASK {?s rdfs:", "rdfs:", Place::Predicate),
-            ("ASK { ?s ?p ?o ;\n foaf:n", "foaf:n", Place::Predicate),
-            ("ASK { ?s foaf:knows/foaf:n", "foaf:n", Place::Predicate),
-            ("ASK { ?s a foaf:P", "foaf:P", Place::Class),
-            ("ASK { graph dbr:", "dbr:", Place::Graph),
-            ("ASK { ?s ?p ?o . dbr:Rome_\\(c", "dbr:Rome_\\(c", Place::Any),
-            ("ASK { ?s ?p dbr:é", "dbr:é", Place::Any),
+            ("ASK { ?s rdfs:la", "rdfs:la", ExpectedName::Predicate),
+            ("ASK {?s rdfs:", "rdfs:", ExpectedName::Predicate),
+            ("ASK { ?s ?p ?o ;\n foaf:n", "foaf:n", ExpectedName::Predicate),
+            ("ASK { ?s foaf:knows/foaf:n", "foaf:n", ExpectedName::Predicate),
+            ("ASK { ?s a foaf:P", "foaf:P", ExpectedName::Class),
+            ("ASK { graph dbr:", "dbr:", ExpectedName::Graph),
+            ("ASK { ?s ?p ?o . dbr:Rome_\\(c", "dbr:Rome_\\(c", ExpectedName::Any),
+            ("ASK { ?s ?p dbr:é", "dbr:é", ExpectedName::Any),
         ] {
             let wanted = Wanted::at_end_of(text, &prefixes).expect(text);
             assert_eq!((wanted.typed, wanted.place), (typed, place), "{text}");

@@ -8,7 +8,7 @@ use crate::options::sparql::known_prefixes;
 use crate::output::logging::note;
 use anyhow::{Context as _, Result};
 use beam_client::{Client, Position};
-use beam_engine::{Request, Written};
+use beam_engine::{Request, SourceText};
 use beam_rdf::prefixes::Prefixes;
 use rustyline::completion::{Completer, FilenameCompleter, Pair};
 use rustyline::error::ReadlineError;
@@ -174,7 +174,7 @@ impl Words {
             Prefixes::common()
         });
         let known = self.declared.over(known);
-        let written = Written::new(&text, Request::Query, &known);
+        let written = SourceText::new(&text, Request::Query, &known);
         match Wanted::at_end_of(&text, written.prefixes()) {
             Some(wanted) => {
                 let (names, is_all) = names::find(&self.client, &wanted).await;

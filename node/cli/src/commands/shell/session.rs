@@ -13,7 +13,7 @@ use crate::output::hints::{self, Caller};
 use crate::output::results::{self, Format, Found};
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
-use beam_engine::{Request, Written};
+use beam_engine::{Request, SourceText};
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::settings::check_prefix;
 use tokio::time::Instant;
@@ -72,7 +72,7 @@ impl Session {
     /// Runs a query, and prints its result.
     pub(super) async fn query(&mut self, text: &str, visible: Visible) -> Result<()> {
         let known = self.prefixes_for(text).await?;
-        let written = Written::new(text, Request::Query, &known);
+        let written = SourceText::new(text, Request::Query, &known);
         self.declared.add_those_of(&written);
         hints::about_tags(&written);
         let query = Sparql { written: &written, statement: visible.statement(&written) };
@@ -97,7 +97,7 @@ impl Session {
         ensure!(!is_update(text), "only a query has a plan: write the WHERE of the update as a SELECT");
         self.last_query = Some(text.to_owned());
         let known = self.prefixes_for(text).await?;
-        let written = Written::new(text, Request::Query, &known);
+        let written = SourceText::new(text, Request::Query, &known);
         self.declared.add_those_of(&written);
         let query = Sparql { written: &written, statement: self.visible.statement(&written) };
         let plan = self.database().plan(&query, &At::latest(), analyze).await?;
@@ -106,7 +106,7 @@ impl Session {
 
     async fn update(&mut self, text: &str) -> Result<()> {
         let known = self.prefixes_for(text).await?;
-        let written = Written::new(text, Request::Update, &known);
+        let written = SourceText::new(text, Request::Update, &known);
         self.declared.add_those_of(&written);
         let request = Sparql { written: &written, statement: self.visible.statement(&written) };
 
@@ -121,7 +121,7 @@ impl Session {
     fn declare(&mut self, text: &str) -> Result<()> {
         let known = Prefixes::common();
         // An update may have no operation.
-        let written = Written::new(text, Request::Update, &known);
+        let written = SourceText::new(text, Request::Update, &known);
         self.declared.add_those_of(&written);
         written.mistake().map_or(Ok(()), |mistake| Err(mistake.into()))
     }
@@ -138,7 +138,7 @@ impl Session {
     /// As [`Session::prefixes`], but asks the database again if the text uses an unknown one.
     async fn prefixes_for(&mut self, text: &str) -> Result<Prefixes> {
         let prefixes = self.prefixes().await?;
-        if Written::undeclared(text).iter().all(|name| prefixes.contains(name)) {
+        if SourceText::undeclared(text).iter().all(|name| prefixes.contains(name)) {
             return Ok(prefixes);
         }
         self.forget_database_prefixes();
@@ -169,7 +169,7 @@ impl Declared {
     }
 
     /// Keeps the declarations of a text. One with an invalid IRI would spoil later statements, and a relative one needs its BASE.
-    fn add_those_of(&mut self, written: &Written<'_>) {
+    fn add_those_of(&mut self, written: &SourceText<'_>) {
         for (name, namespace) in written.declared() {
             if check_prefix(name, namespace).is_ok() {
                 self.add(name, namespace);
@@ -187,8 +187,8 @@ impl Declared {
 /// Whether a statement can be parsed, whatever its prefixes mean.
 pub fn is_valid(sparql: &str) -> bool {
     let mut known = Prefixes::common();
-    Written::undeclared(sparql).iter().for_each(|name| known.declare(name, "urn:any:"));
+    SourceText::undeclared(sparql).iter().for_each(|name| known.declare(name, "urn:any:"));
     [Request::Query, Request::Update]
         .into_iter()
-        .any(|request| Written::new(sparql, request, &known).mistake().is_none())
+        .any(|request| SourceText::new(sparql, request, &known).mistake().is_none())
 }

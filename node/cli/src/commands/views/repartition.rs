@@ -7,7 +7,7 @@ use crate::options::confirm::{ChangeOptions, confirm, refuse};
 use crate::options::report::Output;
 use anyhow::Result;
 use beam_control::partitions::{describe, topology_lines};
-use beam_control::repartition::{Layout, NodeReport, Plan, Target, plan};
+use beam_control::repartition::{Layout, NodeReport, Plan, WantedRanges, plan};
 use beam_wire::{InvalidPartitioning, Partitioning};
 use indicatif::HumanBytes;
 use serde_json::json;
@@ -74,7 +74,7 @@ fn show(plan: &Plan, reports: &[NodeReport]) {
         let reply = reports.iter().find(|node| node.node == target.node).and_then(|node| node.views.as_ref().ok());
         let now = reply.map(|reply| describe(&held(reply))).unwrap_or_default();
         let next = describe(&target.serves);
-        let Target { node, datacenter, is_held, .. } = target;
+        let WantedRanges { node, datacenter, is_held, .. } = target;
         match (is_held, now == next) {
             (true, true) => eprintln!("  {node} ({datacenter}): {next}"),
             (true, false) => eprintln!("  {node} ({datacenter}): {now} -> {next}"),
@@ -96,7 +96,7 @@ fn show(plan: &Plan, reports: &[NodeReport]) {
     }
 }
 
-fn disk_space(target: &Target) -> String {
+fn disk_space(target: &WantedRanges) -> String {
     match (target.needs_bytes.filter(|needed| *needed > 0), target.free_bytes) {
         (Some(needed), Some(free)) => {
             format!(", needs about {} of {} free disk space", HumanBytes(needed), HumanBytes(free))
@@ -125,7 +125,7 @@ fn report(output: Output, plan: &Plan, done: bool) -> Result<()> {
 
 fn document(plan: &Plan, done: bool) -> serde_json::Value {
     // `has` and `takes_bytes` are the names of the first release.
-    let target = |target: &Target| {
+    let target = |target: &WantedRanges| {
         json!({
             "node": target.node.as_str(), "datacenter": target.datacenter.as_str(),
             "partitions": describe(&target.serves), "topology": topology_lines(&target.serves),

@@ -1,17 +1,17 @@
 //! Text to algebra: parses a query or an update, and [rewrites](crate::algebra::rewrite) it, within the limits of its request.
 //!
-//! [`cache`] keeps the algebra of texts that come again. [`written`] completes a text on the command line, before it is sent.
+//! [`cache`] keeps the algebra of texts that come again. [`source_text`] completes a text on the command line, before it is sent.
 
 pub mod all_graphs;
 mod cache;
 mod emptied;
 mod template_graphs;
-mod written;
+mod source_text;
 
 pub use emptied::Emptied;
 use oxrdf::Variable;
 use std::collections::BTreeMap;
-pub use written::{Request, Written, decode};
+pub use source_text::{Request, SourceText, decode};
 
 use super::bindings::Substitution;
 use super::rewrite::{Rewriter, expand_labels, expand_labels_of_update, resolve_dataset};
@@ -22,7 +22,7 @@ use crate::limits::meter::Meter;
 use all_graphs::delete_from_all_graphs;
 use beam_rdf::convert::check_iri;
 use beam_rdf::prefixes::COMMON;
-use beam_sparql::algebra::{self, Form, Operation, Place};
+use beam_sparql::algebra::{self, Form, Operation, OperationSpan};
 use beam_wire::env::Env;
 use beam_wire::message::request::{TemplateGraphs, UpdateOptions};
 use beam_wire::message::scope::Dataset;
@@ -60,7 +60,7 @@ pub struct Update {
     pub calls_out: bool,
     pub(crate) operations: Vec<Operation>,
     /// Where the operations are written, and which of these places each DELETE or INSERT with a WHERE has, by its position.
-    pub(crate) places: Vec<Place>,
+    pub(crate) places: Vec<OperationSpan>,
     pub(crate) written: BTreeMap<usize, usize>,
     pub(crate) footprint: Footprint,
 }

@@ -11,7 +11,7 @@ use crate::context::Cx;
 use crate::limits::tuning::FANOUT_MIN;
 use crate::plan::access::is_by_object_only;
 use crate::plan::expression::Expression;
-use crate::plan::{Action, Join, Mode, Place, Step, Triple};
+use crate::plan::{Action, Join, Mode, JoinCursor, JoinStep, Triple};
 use crate::rows::batch::{Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;
@@ -22,13 +22,13 @@ const FANOUT_MAX: f64 = 1.5;
 #[derive(Clone)]
 pub struct Builder<'p, 'a> {
     pub cx: Cx<'p>,
-    pub place: Place<'p, 'a>,
+    pub place: JoinCursor<'p, 'a>,
     pub star: Star<'a>,
 }
 
 impl<'p, 'a> Builder<'p, 'a> {
     /// Begins with the chosen pattern, or with one that has the subject of the chosen UNION.
-    pub fn begin(cx: Cx<'p>, place: Place<'p, 'a>) -> Result<Option<Self>> {
+    pub fn begin(cx: Cx<'p>, place: JoinCursor<'p, 'a>) -> Result<Option<Self>> {
         let position = first_pattern(place);
         let Some(first) = position.and_then(|i| place.join.steps[i].triple()) else { return Ok(None) };
         let Some(star) = Star::of(cx, first, place.bound)? else { return Ok(None) };
@@ -58,7 +58,7 @@ impl<'p, 'a> Builder<'p, 'a> {
     }
 
     fn can_centre_on_object(&self) -> bool {
-        let Builder { cx, place: Place { chosen, bound, .. }, star: Star { first, .. } } = *self;
+        let Builder { cx, place: JoinCursor { chosen, bound, .. }, star: Star { first, .. } } = *self;
         // The rows of all literals come at once, however few a LIMIT needs.
         let needs_all = cx.setup.reads_all || !cx.setup.has_limit;
         let pays_scan = needs_all && !first.vars().meets(bound) && pays_scan_by_object(cx, first.number);
@@ -68,7 +68,7 @@ impl<'p, 'a> Builder<'p, 'a> {
 
     /// Whether a pattern of the step at a position is better read at its object than at its subject.
     fn can_be_incoming(&self, triple: &Triple, position: usize) -> bool {
-        let Place { join, pending, bound, .. } = self.place;
+        let JoinCursor { join, pending, bound, .. } = self.place;
         let [Slot::Var(subject), _, Slot::Var(object)] = triple.slots else { return false };
         let continues_from_subject = |i: usize| match join.steps[i].triple() {
             Some(other) => other.slots[SUBJECT] == Slot::Var(subject) || self.only_counts_facts_of(subject, i),
@@ -83,7 +83,7 @@ impl<'p, 'a> Builder<'p, 'a> {
 
     /// Whether the pattern at a position has a variable as its object, and a subject that nothing else needs.
     fn only_counts_facts_of(&self, object: Var, position: usize) -> bool {
-        let Place { join, pending, bound, needed, .. } = self.place;
+        let JoinCursor { join, pending, bound, needed, .. } = self.place;
         let Some(triple) = join.steps[position].triple() else { return false };
         let used = || &(needed | bound) | &join.mentioned_by(&pending.without(position));
         triple.slots[OBJECT] == Slot::Var(object)
@@ -136,7 +136,7 @@ impl<'p, 'a> Builder<'p, 'a> {
     }
 
     /// Offers each step that is ready.
-    fn add_each(&mut self, add: impl Fn(&mut Self, usize, &'a Step) -> Result<bool>) -> Result<()> {
+    fn add_each(&mut self, add: impl Fn(&mut Self, usize, &'a JoinStep) -> Result<bool>) -> Result<()> {
         for i in self.rest().iter().take(4 * STEPS_MAX) {
             let step = &self.place.join.steps[i];
             let is_ready = step.is_ready(&self.bound(), &self.rest());
@@ -235,7 +235,7 @@ impl<'p, 'a> Builder<'p, 'a> {
 
     /// Whether the rows that a step adds are few, or only counted, or would be made before any is dropped anyway.
     fn may_multiply(&self, position: usize, fanout: f64) -> bool {
-        let Place { join, chosen, needed, .. } = self.place;
+        let JoinCursor { join, chosen, needed, .. } = self.place;
         let rest = self.rest();
         let added = &join.steps[position].mentions - &self.bound();
         let is_counted =
@@ -291,9 +291,9 @@ impl<'p, 'a> Builder<'p, 'a> {
 }
 
 /// The position of the step with which a star would begin.
-fn first_pattern(Place { join, chosen, pending, bound, .. }: Place<'_, '_>) -> Option<usize> {
+fn first_pattern(JoinCursor { join, chosen, pending, bound, .. }: JoinCursor<'_, '_>) -> Option<usize> {
     let Action::Union(branches) = &join.steps[chosen].action else { return Some(chosen) };
-    let subject = |step: &Step| step.triple().map(|triple| triple.slots[SUBJECT]);
+    let subject = |step: &JoinStep| step.triple().map(|triple| triple.slots[SUBJECT]);
     let centre = subject(branches.first()?.steps.first()?)?;
     pending.iter().find(|i| subject(&join.steps[*i]) == Some(centre) && join.steps[*i].is_ready(bound, pending))
 }

@@ -4,7 +4,7 @@ use super::arms::Builder;
 use super::sparql::STEPS_MAX;
 use super::star::{SemiJoin, Star};
 use crate::Result;
-use crate::plan::{Consumer, Partial, Place, Sort, Triple};
+use crate::plan::{Consumer, Partial, JoinCursor, Sort, Triple};
 use crate::rows::batch::WEIGHT;
 use crate::rows::bits::Bits;
 
@@ -16,7 +16,7 @@ const BATCH_ROWS_PER_FILTERED_ROW: usize = 16;
 
 impl<'a> Builder<'_, 'a> {
     pub fn serve_consumer(&mut self) {
-        let Place { join, pending, bound, rows, consumer, .. } = self.place;
+        let JoinCursor { join, pending, bound, rows, consumer, .. } = self.place;
         let rest = self.rest();
         let keeps_rows = join.keeps_rows(&rest, &(bound | &self.star.vars));
         let is_start = *pending == join.all() && bound.is_empty() && rows == 1.0;
@@ -59,7 +59,7 @@ impl<'a> Builder<'_, 'a> {
 
     /// Takes the aggregates of its variables, if nothing else needs those.
     fn add_partials(&mut self, all: &'a [Partial], others: &Bits, counts_rows: bool) {
-        let Place { join, bound, needed, .. } = self.place;
+        let JoinCursor { join, bound, needed, .. } = self.place;
         let used_by_later_steps = join.mentioned_by(&self.rest());
         let needed_outside = &(bound | others) | &used_by_later_steps;
         let own = &self.star.vars - &needed_outside;

@@ -9,7 +9,7 @@ use super::ranges::{ALL_ID_PREFIXES, REPLIES_MAX, Ranges, Spread};
 use super::star::{SUBJECT, SemiJoin, Star, mentioned_by, pays_scan_by_object};
 use crate::Result;
 use crate::context::Cx;
-use crate::context::kept::{HashTable, Origin, TableKey, TableState};
+use crate::context::join_cache::{HashTable, Origin, TableKey, TableState};
 use crate::context::release::Scan;
 use crate::context::table::Table;
 use crate::data::Page;
@@ -18,7 +18,7 @@ use crate::data::spool::{Spool, Spooled};
 use crate::limits::tuning::{FIRST_BATCHES, FIRST_BATCHES_OF_MANY, RANGE_BATCHES};
 use crate::limits::{bloom, lock};
 use crate::operators::join_with;
-use crate::plan::Step;
+use crate::plan::JoinStep;
 use crate::plan::access::{Access, Situation, choose_access};
 use crate::plan::print::name;
 use crate::rows::batch::{Batch, Rows, Var, WEIGHT, later};
@@ -442,7 +442,7 @@ async fn emit_united(
 }
 
 /// Runs some steps of a star at the api node, one after the other.
-fn run_here<'a>(cx: Cx<'a>, steps: &[&'a Step], input: Rows<'a>, needed: Bits) -> Rows<'a> {
+fn run_here<'a>(cx: Cx<'a>, steps: &[&'a JoinStep], input: Rows<'a>, needed: Bits) -> Rows<'a> {
     steps.iter().enumerate().fold(input, |rows, (position, &step)| {
         let needed = &needed | &mentioned_by(&steps[position + 1..]);
         let parts = rows.map_ok(|batch| stream::iter(batch.split(&step.mentions)).map(Result::Ok)).try_flatten();

@@ -171,7 +171,7 @@ impl Size {
 mod tests {
     use crate::data::site::Site;
     use crate::operators::fragment::Star;
-    use crate::plan::{Node, Place};
+    use crate::plan::{Node, JoinCursor};
     use crate::rows::bits::Bits;
     use crate::testing::{Memory, parse_query, run, with_plan};
 
@@ -185,7 +185,7 @@ mod tests {
                     Node::Modified { input, .. } => node = input,
                     Node::Join(join) => {
                         let (pending, bound) = (&join.all(), &Bits::default());
-                        let place = Place {
+                        let place = JoinCursor {
                             join,
                             chosen: 0,
                             pending,

@@ -12,7 +12,7 @@ use crate::Result;
 use crate::context::Cx;
 use crate::limits::lock;
 use crate::limits::tuning::{LOCAL_KEY, SKIPPED_PER_FACT};
-use crate::plan::{Action, Consumer, Join, Partial, Place, Sort, Step, Triple};
+use crate::plan::{Action, Consumer, Join, Partial, JoinCursor, Sort, JoinStep, Triple};
 use crate::rows::batch::{Batch, Var};
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;
@@ -40,9 +40,9 @@ pub struct Star<'a> {
     pub(super) vars: Bits,
     pub(super) certain: Bits,
     /// The steps of the star after its first pattern, in an order in which they can run.
-    pub(super) further: Vec<&'a Step>,
+    pub(super) further: Vec<&'a JoinStep>,
     /// Its steps with expressions, in an order in which they can run. Running one again for a row changes nothing.
-    pub(super) expressions: Vec<&'a Step>,
+    pub(super) expressions: Vec<&'a JoinStep>,
     pub(super) partials: Vec<&'a Partial>,
     pub(super) filters: Vec<SemiJoin<'a>>,
     /// No more rows are needed, or only the first in the order of its text.
@@ -102,7 +102,7 @@ impl<'a> Star<'a> {
     }
 
     /// The chosen step with all that can run in the same fragment; none if that is only a pattern.
-    pub fn at(cx: Cx<'_>, place: Place<'_, 'a>) -> Result<Option<Self>> {
+    pub fn at(cx: Cx<'_>, place: JoinCursor<'_, 'a>) -> Result<Option<Self>> {
         if !cx.setup.site.sends_fragments() {
             return Ok(None);
         }
@@ -123,9 +123,9 @@ impl<'a> Star<'a> {
 
     /// A pattern of a join with the filters on it, whatever else is bound. With an order, at least its first rows in that.
     pub fn selection(cx: Cx<'_>, join: &'a Join, chosen: usize, order: Option<&Sort>) -> Result<Option<Self>> {
-        let is_filter = |step: &Step| matches!(step.action, Action::Filter(_)) && step.needs == step.mentions;
+        let is_filter = |step: &JoinStep| matches!(step.action, Action::Filter(_)) && step.needs == step.mentions;
         let pending = &(0..join.steps.len()).filter(|i| *i == chosen || is_filter(&join.steps[*i])).collect();
-        let place = Place {
+        let place = JoinCursor {
             join,
             chosen,
             pending,
@@ -186,6 +186,6 @@ pub fn pays_scan_by_object(cx: Cx<'_>, pattern: usize) -> bool {
 }
 
 /// The variables that some steps read or bind.
-pub fn mentioned_by(steps: &[&Step]) -> Bits {
+pub fn mentioned_by(steps: &[&JoinStep]) -> Bits {
     steps.iter().fold(Bits::default(), |all, step| &all | &step.mentions)
 }

@@ -13,7 +13,6 @@ mod highlight;
 mod limit;
 mod scan;
 
-use beam_wire::internal::IsolationInternals;
 use crate::context::Cx;
 use crate::context::slices::terms_of;
 use crate::context::table::Table;

@@ -53,7 +53,7 @@ pub struct Service {
     pub outer_terms: Vec<OuterTerm>,
     demand: Demand,
     /// By endpoint.
-    known: Mutex<HashMap<String, Known>>,
+    known: Mutex<HashMap<String, CachedResponse>>,
 }
 
 /// A variable in whose place the clause gets the term of the row around an EXISTS. Each such term takes a call.
@@ -68,7 +68,7 @@ pub struct OuterTerm {
 type Fetched = Arc<[Solutions]>;
 
 /// What an endpoint is not asked again.
-enum Known {
+enum CachedResponse {
     FailedSilently,
     /// Its rows without bindings, and the limit with which they were asked for.
     Rows(Fetched, Option<usize>),
@@ -198,8 +198,8 @@ impl Service {
         let demand = if self.vars.iter().any(|var| compared.contains(*var)) { Demand::All } else { self.demand };
         let limit = limit_for(demand, 1);
         match lock(&self.known).get(url) {
-            Some(Known::FailedSilently) => return Ok(None),
-            Some(Known::Rows(rows, own)) if is_for_all_keys && (own.is_none() || *own == limit) => {
+            Some(CachedResponse::FailedSilently) => return Ok(None),
+            Some(CachedResponse::Rows(rows, own)) if is_for_all_keys && (own.is_none() || *own == limit) => {
                 return Ok(Some(rows.clone()));
             }
             _ => {}
@@ -209,13 +209,13 @@ impl Service {
         match fetch(cx, url, &clause, &bindings, demand).await {
             Ok(rows) => {
                 if is_for_all_keys {
-                    lock(&self.known).insert(url.into(), Known::Rows(rows.clone(), limit));
+                    lock(&self.known).insert(url.into(), CachedResponse::Rows(rows.clone(), limit));
                 }
                 Ok(Some(rows))
             }
             Err(_) if self.clause.is_silent => {
                 cx.note("failed");
-                lock(&self.known).insert(url.into(), Known::FailedSilently);
+                lock(&self.known).insert(url.into(), CachedResponse::FailedSilently);
                 Ok(None)
             }
             Err(error) => Err(error.of_clause("SERVICE", url)),

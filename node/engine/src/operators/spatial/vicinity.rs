@@ -11,7 +11,7 @@ use crate::rows::batch::{Batch, Var};
 use crate::rows::bits::Bits;
 use crate::rows::terms::borrow;
 use beam_functions::{Budget, Lent, Unusable};
-use beam_geo::{Bounds, Geometry, Place};
+use beam_geo::{Bounds, Geometry, SystemBoxes};
 use beam_wire::TermId;
 use beam_wire::message::spatial::{BOXES_MAX, Window};
 use std::sync::OnceLock;
@@ -127,7 +127,7 @@ impl Area {
 
     /// Two empty geometries are equal, so an empty one asks for the objects without a box. So does a geometry that is not in degrees,
     /// because the index may have some objects of its system in degrees, and others as they are.
-    fn of(geometry: &Geometry, place: Place<Vec<Bounds>>) -> Area {
+    fn of(geometry: &Geometry, place: SystemBoxes<Vec<Bounds>>) -> Area {
         let boxes = place.boxes.iter().map(|bounds| bounds.to_bits()).collect();
         let has_boxless = geometry.is_empty() || !geometry.system().is_geographic();
         Area::Window(Window { system: place.system.into(), boxes, has_boxless })

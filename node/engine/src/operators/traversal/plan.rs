@@ -3,7 +3,7 @@
 use super::TRANSITIONS_MAX;
 use crate::Result;
 use crate::context::Cx;
-use crate::plan::{Action, Join, Path, Step, Triple};
+use crate::plan::{Action, Join, Path, JoinStep, Triple};
 use crate::rows::batch::Batch;
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;
@@ -166,7 +166,7 @@ impl<'a> Planner<'a> {
         start.filter(|start| start.facts <= facts_max(self.cx))
     }
 
-    fn add(&mut self, step: &Step, Start { end, facts }: Start, reached: &mut Bits, need: Need) -> Result<()> {
+    fn add(&mut self, step: &JoinStep, Start { end, facts }: Start, reached: &mut Bits, need: Need) -> Result<()> {
         let action = &step.action;
         self.steps.insert(step.number);
         let ends = match action {
@@ -230,7 +230,7 @@ impl<'a> Planner<'a> {
 
 /// The patterns of one unknown subject are one request as a fragment, and only the finished rows come back.
 fn is_star_without_keys(join: &Join, chosen: usize, pending: &Bits, bound: &Bits) -> bool {
-    let subject = |step: &Step| step.triple().map(|triple| triple.slots[0]);
+    let subject = |step: &JoinStep| step.triple().map(|triple| triple.slots[0]);
     let Some(centre) = subject(&join.steps[chosen]) else { return false };
     let mut patterns = pending.iter().map(|i| &join.steps[i]).filter(|step| !step.is_expression());
     !centre.is_given(bound) && patterns.all(|step| subject(step) == Some(centre))

@@ -5,7 +5,7 @@ use super::{Evaluation, Expression, LACKING, Parsed};
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
 use crate::context::Context;
-use crate::context::kept::Memo;
+use crate::context::join_cache::Memo;
 use crate::context::slices::Slices;
 use crate::limits::lock;
 use crate::limits::meter::Meter;

@@ -11,7 +11,6 @@ mod functions;
 mod order;
 mod ranges;
 
-use beam_wire::internal::IsolationInternals;
 pub use arithmetic::FRACTION_DIGITS;
 pub use compare::order_keys;
 pub use functions::{language_matches, unary};

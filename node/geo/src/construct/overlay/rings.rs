@@ -14,7 +14,7 @@ use std::cmp::Ordering;
 const EDGE_STEPS: usize = 200;
 
 /// An edge that has the result on its left only.
-struct Step {
+struct BoundaryEdge {
     from: Coord,
     to: Coord,
     edge: u32,
@@ -23,8 +23,8 @@ struct Step {
 pub(super) fn polygons(selection: &Selection, meter: &mut Meter) -> Result<Vec<Polygon>> {
     let mut steps = Vec::from_iter(selection.edges.iter().zip(0..).filter_map(|(edge, index)| {
         match selection.has_area(index as usize) {
-            [false, true] => Some(Step { from: edge.a, to: edge.b, edge: index }),
-            [true, false] => Some(Step { from: edge.b, to: edge.a, edge: index }),
+            [false, true] => Some(BoundaryEdge { from: edge.a, to: edge.b, edge: index }),
+            [true, false] => Some(BoundaryEdge { from: edge.b, to: edge.a, edge: index }),
             _ => None,
         }
     }));
@@ -66,7 +66,7 @@ pub(super) fn polygons(selection: &Selection, meter: &mut Meter) -> Result<Vec<P
 }
 
 /// The rings, as indexes of their steps.
-fn walk(steps: &[Step], meter: &mut Meter) -> Result<Vec<Vec<u32>>> {
+fn walk(steps: &[BoundaryEdge], meter: &mut Meter) -> Result<Vec<Vec<u32>>> {
     // A vertex is known by the first step that leaves it.
     let mut vertex_of: Vec<u32> = Vec::with_capacity(steps.len());
     for leaving in steps.chunk_by(|one, other| one.from == other.from) {
@@ -98,7 +98,7 @@ fn walk(steps: &[Step], meter: &mut Meter) -> Result<Vec<Vec<u32>>> {
 }
 
 /// The step that leaves the end of `step`, and is the first in clockwise order from the way back.
-fn next(steps: &[Step], step: &Step) -> usize {
+fn next(steps: &[BoundaryEdge], step: &BoundaryEdge) -> usize {
     let before = steps.partition_point(|other| other.compare(step.to, step.from).is_lt());
     if before > 0 && steps[before - 1].from == step.to {
         return before - 1;
@@ -110,7 +110,7 @@ fn next(steps: &[Step], step: &Step) -> usize {
     steps.partition_point(|other| order(other.from, step.to).is_le()) - 1
 }
 
-impl Step {
+impl BoundaryEdge {
     /// Orders steps by where they start, and then counterclockwise by their direction.
     fn compare(&self, from: Coord, to: Coord) -> Ordering {
         let by_half = || order(from, self.to).cmp(&order(from, to));

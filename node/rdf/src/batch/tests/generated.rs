@@ -104,7 +104,7 @@ fn plainly(quads: Quads) -> Content {
 }
 
 /// Also returns the end of each batch.
-async fn in_parallel(env: &Env, quads: Quads, facts_max: usize) -> (Content, Vec<Mark>) {
+async fn in_parallel(env: &Env, quads: Quads, facts_max: usize) -> (Content, Vec<FactPosition>) {
     let ((to_shapes, shapes), (to_errors, errors)) = (channel(), channel());
     let report = move |error: &ReadError| to_errors.send(error.clone()).map_err(io::Error::other);
     let batches = batches(quads, facts_max).divert_shapes(to_shapes).skip_invalid(report);

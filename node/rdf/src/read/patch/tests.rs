@@ -235,7 +235,7 @@ fn a_growing_file_is_read_once_wherever_its_writer_pauses() {
         let patch = generate(&mut random, &mut expected);
 
         let mut numbers = BTreeSet::new();
-        let mut mark = Mark::default();
+        let mut mark = RowBoundary::default();
         let mut rows = 0;
         let mut written = 0;
         while written < patch.len() {

@@ -14,7 +14,7 @@ const BYTE_ORDER_MARK: char = '\u{FEFF}';
 
 /// A place between two rows of a patch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mark {
+pub struct RowBoundary {
     /// The bytes of text before the place.
     pub bytes: u64,
     /// The line feeds before the place.
@@ -46,7 +46,7 @@ pub(super) struct Tokens {
     /// The bytes of the line that are read.
     at: usize,
     /// Where the line begins.
-    start: Mark,
+    start: RowBoundary,
     /// Another program may be writing the last line right now.
     pub is_growing: bool,
     /// The next line is not read, because the row must end on this one.
@@ -58,7 +58,7 @@ pub(super) struct Tokens {
 
 impl Tokens {
     /// `start` is the place at which the input begins in its file.
-    pub fn new(input: Box<dyn Read + Send>, start: Mark, allowance: Allowance) -> Tokens {
+    pub fn new(input: Box<dyn Read + Send>, start: RowBoundary, allowance: Allowance) -> Tokens {
         Tokens {
             input: BufReader::with_capacity(BUFFER_BYTES, input),
             line: String::new(),
@@ -83,8 +83,8 @@ impl Tokens {
     }
 
     /// The place after what is read.
-    pub fn mark(&self) -> Mark {
-        Mark { bytes: self.start.bytes + self.at as u64, lines: self.start.lines }
+    pub fn mark(&self) -> RowBoundary {
+        RowBoundary { bytes: self.start.bytes + self.at as u64, lines: self.start.lines }
     }
 
     /// The text of the line from the next token on, after white space and comments.

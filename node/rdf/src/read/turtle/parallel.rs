@@ -7,7 +7,7 @@ use beam_wire::internal::EnvInternals;
 use super::{Aside, Part, Surroundings, Turtle};
 use crate::read::budget::{Budget, Facts};
 use crate::read::statements::{Graph, Statements};
-use crate::read::text::Place;
+use crate::read::text::LineAndColumn;
 use crate::read::{Found, Quad};
 use beam_wire::env::Size;
 use std::sync::{Mutex, PoisonError};
@@ -49,7 +49,7 @@ impl Turtle {
             while let Some(Job { start, part, graph, budget, quads }) = next() {
                 let surroundings = Surroundings::of(context, graph.as_ref(), has_graphs, budget);
                 let parsed =
-                    surroundings.parse(&text[*start..][..part.bytes], Place::START, part, &mut Aside::default());
+                    surroundings.parse(&text[*start..][..part.bytes], LineAndColumn::START, part, &mut Aside::default());
                 *quads = parsed.ok().map(Facts::into_quads);
             }
         };

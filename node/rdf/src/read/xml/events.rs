@@ -4,7 +4,7 @@ use super::doctype::{Doctype, Replacement, Unreplaced};
 use super::short;
 use super::tokens::{self, Token};
 use crate::read::budget::Budget;
-use crate::read::text::{Place, Text};
+use crate::read::text::{LineAndColumn, Text};
 use crate::read::{Invalid, PART_BYTES, too_large};
 use beam_wire::env::{Size, Sizes};
 use foldhash::{HashMap, HashSet};
@@ -93,7 +93,7 @@ impl Events {
     }
 
     /// Where the last event begins. For the content of an entity, that is the place of its reference.
-    pub fn place(&self) -> Place {
+    pub fn place(&self) -> LineAndColumn {
         self.text.place()
     }
 

@@ -7,7 +7,7 @@ use super::short;
 use super::terms::{Node, Terms, rdf};
 use crate::prefixes::RDF;
 use crate::read::budget::{Budget, Excess, FACT_BYTES};
-use crate::read::text::Place;
+use crate::read::text::LineAndColumn;
 use crate::read::{Found, Invalid, Progress, Quad, fact_too_large, nesting};
 use beam_wire::command::Builder;
 use beam_wire::env::{Size, Sizes};
@@ -55,7 +55,7 @@ struct Property {
     statement: Option<Term>,
     reifiers: Vec<Term>,
     content: Content,
-    place: Place,
+    place: LineAndColumn,
 }
 
 /// What a property has so far.
@@ -128,7 +128,7 @@ impl Grammar {
         self.found.push(Err(invalid));
     }
 
-    pub fn add(&mut self, event: Event, place: Place) -> Outcome {
+    pub fn add(&mut self, event: Event, place: LineAndColumn) -> Outcome {
         let outcome = self.take(event, place);
         for message in std::mem::take(&mut self.terms.repairs) {
             self.report(Invalid::repaired(Some(place), message));
@@ -136,7 +136,7 @@ impl Grammar {
         outcome
     }
 
-    fn take(&mut self, event: Event, place: Place) -> Outcome {
+    fn take(&mut self, event: Event, place: LineAndColumn) -> Outcome {
         let bytes_max = self.memory_max;
         match (event, content_of(&mut self.frames)) {
             (Event::Repaired(message), _) => self.terms.repairs.push(message),
@@ -167,7 +167,7 @@ impl Grammar {
         Ok(())
     }
 
-    fn start(&mut self, tag: Result<Tag, String>, place: Place) -> Outcome {
+    fn start(&mut self, tag: Result<Tag, String>, place: LineAndColumn) -> Outcome {
         let expects_property = matches!(self.frames.last(), Some(Frame { kind: Kind::Node { .. }, .. }));
         let started = tag.map_err(Refusal::from).and_then(|Tag { name, attributes, declared }| {
             // A default namespace counts as a prefix of the file only in its root.
@@ -234,7 +234,7 @@ impl Grammar {
         Ok(properties)
     }
 
-    fn start_property(&mut self, name: &Name, mut attributes: Attributes, place: Place) -> Outcome {
+    fn start_property(&mut self, name: &Name, mut attributes: Attributes, place: LineAndColumn) -> Outcome {
         let predicate = match name_in_rdf(name).as_deref() {
             Some("li") => rdf(&format!("_{}", self.next_member())),
             Some(local) if is_syntax(local) || local == "Description" => {

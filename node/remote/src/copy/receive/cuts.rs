@@ -7,7 +7,7 @@ use crate::copy::error::BootstrapError;
 use crate::copy::intervals::Intervals;
 use crate::copy::progress::Unfinished;
 use crate::copy::replicas::{holds, parts};
-use crate::copy::target::Target;
+use crate::copy::target::CopyDestination;
 use crate::view::{View, Views};
 use beam_wire::database::DatabaseId;
 use beam_wire::message::Kind;
@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 const CUTS_MAX: usize = 8;
 
 /// How a target gets cuts.
-pub trait Cuts<T: Target>: Sync {
+pub trait Cuts<T: CopyDestination>: Sync {
     /// The files of a cut, on the target's disk.
     type Files: Send;
 
@@ -55,7 +55,7 @@ struct Order {
     units: Vec<usize>,
 }
 
-impl<V: Views, T: Target> Bootstrap<V, T> {
+impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
     /// Copies all that views can cut. The target must have no rows yet, since a cut would repeat them.
     pub async fn copy_cuts(&self, cuts: &impl Cuts<T>) -> Result<(), BootstrapError<T::Error>> {
         let has_begun_rows = self.state().copy.others().is_some_and(|others| others.ranges.is_some());

@@ -7,7 +7,7 @@ use super::{Bootstrap, Refusals, UnitKey};
 use crate::copy::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
 use crate::copy::progress::{Others, Scope, Unfinished, Unit};
 use crate::copy::replicas::{tie_break, usable};
-use crate::copy::target::Target;
+use crate::copy::target::CopyDestination;
 use crate::view::{Asking, View, Views};
 use beam_wire::database::{Database, DatabaseId};
 use beam_wire::message::Kind;
@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The databases that are copied at a time. Each has several units, so these use all permits.
 const DATABASES_AT_ONCE: usize = 4;
 
-impl<V: Views, T: Target> Bootstrap<V, T> {
+impl<V: Views, T: CopyDestination> Bootstrap<V, T> {
     /// Asks for the catalog, unless the copy knows its databases. If there are several, gives it to the target.
     pub(super) async fn list_databases(&self, serves: &[Served]) -> Result<(), BootstrapError<T::Error>> {
         let mut copy = self.state().copy.clone();

@@ -1,13 +1,13 @@
 //! The part of the first log node in a restore.
 
 use beam_wire::internal::LiveTopologyInternals;
-use super::{RestoreKind, RestoreRequest, Step, patiently};
+use super::{RestoreKind, RestoreRequest, RestoreStep, patiently};
 use crate::node::start::Start;
 use crate::node::{begin_body, log_options};
 use anyhow::Result;
 use beam_backup::bucket::Bucket;
 use beam_backup::continuous::ContinuousError;
-use beam_backup::restore::{Backup, Plan, Target};
+use beam_backup::restore::{Backup, Plan, NewLog};
 use beam_disk::Disk;
 use beam_log::recovery::restore::Stage;
 use beam_log::storage::error::StoreError;
@@ -33,7 +33,7 @@ pub async fn restore(start: &Start, bucket: &Bucket, request: RestoreRequest) ->
         return Ok(());
     }
 
-    let step = Step::begin(start, Role::Log);
+    let step = RestoreStep::begin(start, Role::Log);
     let attempt = || async {
         if let Some(node) = node_with_log(start, &members[1..]).await? {
             tracing::warn!("nothing is restored, because {node} has a log");
@@ -59,7 +59,7 @@ pub async fn restore(start: &Start, bucket: &Bucket, request: RestoreRequest) ->
         tracing::info!(target: "beam::process", "{}", plan.sentence(relation));
         on_disk(start, disk, Stage::begin).await?;
         let options = start.log_store.clone();
-        let target = Target { disk: disk.clone(), options, node: members[0].clone(), body: begin_body };
+        let target = NewLog { disk: disk.clone(), options, node: members[0].clone(), body: begin_body };
         let restored = plan.restore_log(target, relation, &step.progress).await?;
         tracing::warn!("the log is restored to version {}, and continues in epoch {}", plan.version(), restored.epoch);
         on_disk(start, disk, |disk| Stage::AddingMembers.write(disk)).await

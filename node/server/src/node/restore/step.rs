@@ -17,17 +17,17 @@ const FIRST_REPORT_AFTER: Duration = Duration::from_secs(2);
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 
 /// A step that is under way.
-pub struct Step {
+pub struct RestoreStep {
     role: Role,
     pub progress: Progress,
     /// Why the last attempt has failed, and the progress at that time. The reason holds until the progress changes.
     failure: Watched<Option<(String, (u64, u64))>>,
 }
 
-impl Step {
+impl RestoreStep {
     /// From now on, the node reports this step in its status and its metrics.
-    pub fn begin(start: &Start, role: Role) -> Arc<Step> {
-        let step = Arc::new(Step { role, progress: Progress::default(), failure: Watched::default() });
+    pub fn begin(start: &Start, role: Role) -> Arc<RestoreStep> {
+        let step = Arc::new(RestoreStep { role, progress: Progress::default(), failure: Watched::default() });
         start.roles.start(|running| running.restore = Some(step.clone()));
         step
     }

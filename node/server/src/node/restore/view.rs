@@ -1,6 +1,6 @@
 //! The part of a view in a restore.
 
-use super::Step;
+use super::RestoreStep;
 use crate::node::start::Start;
 use anyhow::{Context, Result};
 use beam_backup::bucket::Bucket;
@@ -43,7 +43,7 @@ pub async fn empty_view(start: &Start) -> Result<Option<ViewTarget>> {
 /// Waits for the log, and fills the view from the backup. The view stays empty if it can copy from replicas, or if the
 /// backup has no base that leads to the log.
 pub async fn restore(start: &Start, bucket: &Bucket, target: &ViewTarget) -> Result<()> {
-    let step = Step::begin(start, Role::View);
+    let step = RestoreStep::begin(start, Role::View);
     let attempt = || async {
         let history = log_state(start).await?;
         if has_replicas(start, target, &history).await {

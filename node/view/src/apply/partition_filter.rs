@@ -18,7 +18,7 @@ struct Concern {
 }
 
 /// Keeps the facts that the view holds, one insert for each term that it must pin, and the terms of these.
-pub(super) fn sift(written: &mut WrittenFacts, held: &HeldRanges) {
+pub(super) fn keep_held(written: &mut WrittenFacts, held: &HeldRanges) {
     if held.has_all_facts() {
         return;
     }

@@ -11,16 +11,16 @@ use super::snapshot::Snapshot;
 use super::state::State;
 use super::store::Store;
 use super::tombstones::Deletion;
-use beam_segments::{Order, Target, Tombstone, Tombstones};
+use beam_segments::{Order, LiveTable, Tombstone, Tombstones};
 use beam_wire::env::Size;
 use beam_wire::{Fact, LogIndex};
 use std::collections::BTreeMap;
 
 /// Live rows that are to be deleted.
 #[derive(Default)]
-pub struct DoomedRows {
+pub struct PendingDeletes {
     /// For each table, a bitmap of positions in words of 64 bits. Words without a bit are left out.
-    tables: BTreeMap<Target, BTreeMap<u64, u64>>,
+    tables: BTreeMap<LiveTable, BTreeMap<u64, u64>>,
     /// The newest entry that had changed rows when the first of these was found.
     since: Option<LogIndex>,
 }
@@ -34,9 +34,9 @@ pub struct LiveFact {
     pub inserted: LogIndex,
 }
 
-/// What [`DoomedRows::add`] has done with a fact.
+/// What [`PendingDeletes::add`] has done with a fact.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Doomed {
+pub enum DeleteOutcome {
     /// Its rows were added.
     Added,
     /// Its rows were listed before.
@@ -45,9 +45,9 @@ pub enum Doomed {
     InSmallLayer,
 }
 
-impl DoomedRows {
+impl PendingDeletes {
     /// Adds the rows of facts that are live in a snapshot. No fact may come twice in one call.
-    pub fn add(&mut self, snapshot: &Snapshot, facts: &[LiveFact]) -> Result<Vec<Doomed>> {
+    pub fn add(&mut self, snapshot: &Snapshot, facts: &[LiveFact]) -> Result<Vec<DeleteOutcome>> {
         self.since.get_or_insert(snapshot.progress().written());
         let small = snapshot.sizes().get(Size::SmallSegmentRows) as u64;
         let is_large = |layer: &&Layer| layer.segment.file.is_some() && layer.size() >= small;
@@ -64,20 +64,20 @@ impl DoomedRows {
         let mut rows = Vec::new();
         let missing = large.find_rows(&Vec::from_iter((0..).zip(facts).map(deletion)), &mut rows)?;
         let mut outcomes = Vec::from_iter(
-            missing.iter().map(|orders| if orders.is_empty() { Doomed::Added } else { Doomed::InSmallLayer }),
+            missing.iter().map(|orders| if orders.is_empty() { DeleteOutcome::Added } else { DeleteOutcome::InSmallLayer }),
         );
 
         for Tombstone { target, position, deleted: number } in rows {
             let outcome = &mut outcomes[number as usize];
-            if *outcome != Doomed::InSmallLayer && !self.insert(target, position) {
-                *outcome = Doomed::Repeated;
+            if *outcome != DeleteOutcome::InSmallLayer && !self.insert(target, position) {
+                *outcome = DeleteOutcome::Repeated;
             }
         }
         Ok(outcomes)
     }
 
     /// Returns whether the row is new.
-    fn insert(&mut self, target: Target, position: u64) -> bool {
+    fn insert(&mut self, target: LiveTable, position: u64) -> bool {
         let word = self.tables.entry(target).or_default().entry(position / 64).or_default();
         let bit = 1 << (position % 64);
         std::mem::replace(word, *word | bit) & bit == 0
@@ -123,7 +123,7 @@ impl DoomedRows {
     }
 }
 
-/// The tombstones of doomed rows, in a file. No merge replaces their layers for as long as this exists.
+/// The tombstones of pending deletes, in a file. No merge replaces their layers for as long as this exists.
 pub struct WrittenTombstones {
     pub(super) file: Option<Held<Tombstones>>,
     _layers: HeldLayers,
@@ -132,7 +132,7 @@ pub struct WrittenTombstones {
 impl Store {
     /// Writes the tombstones of rows for the entry that deletes them. None if some of the rows have moved or are
     /// deleted, or are being merged.
-    pub fn write_tombstones(&self, rows: &DoomedRows, deleted: LogIndex) -> Result<Option<WrittenTombstones>> {
+    pub fn write_tombstones(&self, rows: &PendingDeletes, deleted: LogIndex) -> Result<Option<WrittenTombstones>> {
         let Some(layers) = self.hold_layers(rows.tables.keys().map(|(number, _)| *number).collect()) else {
             return Ok(None);
         };

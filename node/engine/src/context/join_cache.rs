@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex};
 pub type Shelf<Key, Made> = Mutex<HashMap<Key, Arc<Mutex<Made>>>>;
 
 #[derive(Default)]
-pub struct Kept {
+pub struct JoinCache {
     /// The inner option is none for a table that does not fit.
     pub tables: Shelf<TableKey, Option<Option<Arc<HashTable>>>>,
     pub indexes: Shelf<ListsKey, AskedLists>,
@@ -116,11 +116,11 @@ pub struct Index {
     pub _held: Held,
 }
 
-impl Kept {
+impl JoinCache {
     /// Releases the ids from `end` on. What can be built again is dropped, and settled rows get new ids.
     pub fn release(&self, ids: &Ids<'_>, end: Id) -> Result<()> {
         // Each field is named, so that a new one cannot be forgotten. The ignored ones hold no ids.
-        let Kept {
+        let JoinCache {
             tables,
             indexes,
             memos,

@@ -4,7 +4,7 @@
 use super::cluster::Cluster;
 use crate::bucket::Bucket;
 use crate::continuous::catalog::Catalog;
-use crate::continuous::names::{Mark, SignName};
+use crate::continuous::names::{EntryHash, SignName};
 use crate::continuous::{ContinuousError, Result, chunks};
 use beam_wire::env::Env;
 use beam_wire::message::log::shared_up_to;
@@ -16,7 +16,7 @@ use beam_wire::{LogIndex, Version};
 #[derive(Clone, Copy, Debug)]
 pub(in crate::continuous) struct Continuation {
     pub index: LogIndex,
-    pub mark: Mark,
+    pub mark: EntryHash,
     /// The log was truncated there, and nothing else shows that it had this very entry.
     pub is_doubtful: bool,
 }
@@ -55,13 +55,13 @@ pub(in crate::continuous) async fn check_history(
     let shared =
         heads.filter_map(|head| Some((shared_up_to(&own.epochs, head.version.epoch)?.min(head.version.index), head)));
     let Some((index, head)) = shared.max().filter(|(index, _)| index.0 > 0) else {
-        return Ok(Continuation { index: LogIndex(0), mark: Mark::UNKNOWN, is_doubtful: false });
+        return Ok(Continuation { index: LogIndex(0), mark: EntryHash::UNKNOWN, is_doubtful: false });
     };
     let version = Version { index, ..head.version };
     let mark = match head.mark {
         mark if mark.is_known() && version == head.version => mark,
         _ => match chunks::mark_at(env, bucket, own.log, &catalog.timeline(&own.epochs), index).await {
-            Err(error) if error.is_damage() => Mark::UNKNOWN,
+            Err(error) if error.is_damage() => EntryHash::UNKNOWN,
             read => read?,
         },
     };
@@ -79,7 +79,7 @@ pub(in crate::continuous) async fn check_history(
         }
         return diverged(format!("the backup has version {version}, and the log ends before that, {cause}"));
     };
-    match place.proposed.map(Mark::of) {
+    match place.proposed.map(EntryHash::of) {
         Some(in_log) if in_log.contradicts(mark) => {
             if is_planted(Bug::ClonesShareBackup) {
                 return Ok(proved);

@@ -12,7 +12,7 @@ const SETTINGS_MAX: usize = 64;
 
 /// The identity of the log, and the settings that were read last.
 #[derive(Default)]
-pub struct Known {
+pub struct SettingsCache {
     log: Mutex<Option<LogIdentity>>,
     /// One for each name, the newest last.
     settings: Mutex<VecDeque<KnownSettings>>,
@@ -45,7 +45,7 @@ impl Origin {
     }
 }
 
-impl Known {
+impl SettingsCache {
     /// What a position means now for a read.
     pub async fn resolve(&self, client: &Client, position: Position) -> Result<State, ClientError> {
         // Boxed, so that it does not enlarge the future of every request.
@@ -64,7 +64,7 @@ impl Known {
     }
 
     /// The origin by the log that was last asked for. That suffices to label a result: an outdated label matches nothing,
-    /// because labels are only compared with what [`Known::resolve`] returns. `position` is one at which the database exists.
+    /// because labels are only compared with what [`SettingsCache::resolve`] returns. `position` is one at which the database exists.
     pub async fn origin(&self, client: &Client, position: Position) -> Result<Origin, ClientError> {
         let known = *self.log.lock().unwrap_or_else(PoisonError::into_inner);
         match known {

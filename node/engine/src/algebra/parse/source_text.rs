@@ -1,4 +1,4 @@
-//! SPARQL as people write and save it. On the command line, known prefixes need no declaration ([`Written`]).
+//! SPARQL as people write and save it. On the command line, known prefixes need no declaration ([`SourceText`]).
 
 use crate::QueryError;
 use crate::algebra::rewrite::relations::{names_relation, reads_relation};
@@ -38,7 +38,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, usize> {
 }
 
 /// A query or an update as its author wrote it, perhaps with prefixes that it does not declare.
-pub struct Written<'k> {
+pub struct SourceText<'k> {
     text: String,
     request: Request,
     /// Prefixes that need no declaration.
@@ -51,21 +51,21 @@ pub struct Written<'k> {
     bound: Vec<String>,
 }
 
-impl<'k> Written<'k> {
+impl<'k> SourceText<'k> {
     /// Finds the prefixes that a text declares, and those of `known` that it uses without a declaration.
-    pub fn new(text: &str, request: Request, known: &'k Prefixes) -> Written<'k> {
+    pub fn new(text: &str, request: Request, known: &'k Prefixes) -> SourceText<'k> {
         let text = text.strip_prefix('\u{FEFF}').unwrap_or(text).to_owned();
         let used = beam_sparql::prefix_use(&text);
         let lacking = known.iter().filter(|(name, _)| used.undeclared.contains(name));
         let declarations = lacking.map(|(name, iri)| format!("PREFIX {name}: <{iri}> ")).collect();
         let mut prefixes = known.clone();
         used.declared.iter().take(PREFIXES_MAX).for_each(|(name, iri)| prefixes.declare(name, iri));
-        Written { request, known, declarations, prefixes, text, bound: Vec::new() }
+        SourceText { request, known, declarations, prefixes, text, bound: Vec::new() }
     }
 
     /// The same text in a request that binds these variables. A SELECT with groups may then return them.
-    pub fn with_bound(self, names: impl Iterator<Item = String>) -> Written<'k> {
-        Written { bound: names.collect(), ..self }
+    pub fn with_bound(self, names: impl Iterator<Item = String>) -> SourceText<'k> {
+        SourceText { bound: names.collect(), ..self }
     }
 
     /// The names of the prefixes that a text uses without declaring them.
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn common_prefixes_need_no_declaration() {
-        let complete = |text: &str, request| Written::new(text, request, &Prefixes::common()).complete();
+        let complete = |text: &str, request| SourceText::new(text, request, &Prefixes::common()).complete();
         let foaf = "PREFIX foaf: <http://xmlns.com/foaf/0.1/> ";
         let query = "SELECT ?n {\n?s foaf:name ?n FILTER(?n != 'dc:title' && ?n<owl:x) }";
         assert_eq!(
@@ -223,7 +223,7 @@ mod tests {
     fn results_are_written_with_the_prefixes_of_the_query() {
         let query = "PREFIX p: <http://xmlns.com/foaf/0.1/> SELECT * { ?s p:name ?n }";
         let known = Prefixes::common();
-        let written = Written::new(query, Request::Query, &known);
+        let written = SourceText::new(query, Request::Query, &known);
         assert_eq!(written.prefixes().shorten("http://xmlns.com/foaf/0.1/name").as_deref(), Some("p:name"));
         assert_eq!(written.prefixes().shorten("http://www.w3.org/2002/07/owl#Thing").as_deref(), Some("owl:Thing"));
     }
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn only_some_texts_depend_on_the_default_graph() {
         let known = Prefixes::common();
-        let reads = |text: &str| Written::new(text, Request::Query, &known).reads_default_graph();
+        let reads = |text: &str| SourceText::new(text, Request::Query, &known).reads_default_graph();
         for text in ["DESCRIBE foaf:a", "ASK { ?s foaf:knows+ ?o }", "ASK { GRAPH ?g {} FILTER EXISTS { ?g ?p ?o } }"] {
             assert!(reads(text), "{text}");
         }
@@ -245,7 +245,7 @@ mod tests {
             ("WITH <urn:g> DELETE { ?s ?p ?o } WHERE { ?s ?p ?o }", (false, false)),
             ("INSERT DATA { foaf:a foaf:b 1 }", (false, false)),
         ] {
-            let written = Written::new(text, Request::Update, &known);
+            let written = SourceText::new(text, Request::Update, &known);
             assert_eq!(
                 (written.reads_default_graph(), written.deletes_from_default_graph()),
                 reads_and_deletes,
@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn places_are_those_of_the_text_as_written() {
         let known = Prefixes::common();
-        let mistake = |text: &str| Written::new(text, Request::Query, &known).mistake().map(|e| e.to_string());
+        let mistake = |text: &str| SourceText::new(text, Request::Query, &known).mistake().map(|e| e.to_string());
         assert_eq!(mistake("SELECT * { ?s foaf:name ?n }"), None);
         let text = "SELECT * { ?s foaf:name ?n . ?s ?p }";
         let message = "line 1, column 36: this triple is not complete: the object is missing before `}`";
