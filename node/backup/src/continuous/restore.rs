@@ -22,7 +22,7 @@ use crate::restore::{Relation, Restored, NewLog};
 use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;
-use beam_remote::copy::target::{NewLog as _, wait_for_room};
+use beam_remote::copy::target::{CopyDestination as _, wait_for_room};
 use beam_store::{CutOrder, Download, HeldRanges, Image, OpenError, Reserve, StorageError, Store, StoreOptions};
 use beam_view::restore::copy_checkpoint;
 use beam_view::{StoreTarget, ViewError, ViewOptions};
