@@ -176,6 +176,21 @@ pub mod tests {
         command().debug_assert();
     }
 
+    /// A misspelt name would let a gateway ignore its option.
+    #[test]
+    fn the_options_that_need_nodes_exist() {
+        use crate::client::DatabaseCommand;
+
+        let beam = command();
+        for (name, options) in [("load", load::Args::NEED_NODES), ("query", query::Args::NEED_NODES)] {
+            let arguments = beam.find_subcommand(name).unwrap().get_arguments();
+            let known: Vec<&str> = arguments.filter_map(clap::Arg::get_long).collect();
+            for option in options {
+                assert!(known.contains(option), "beam {name} has no --{option}");
+            }
+        }
+    }
+
     /// A command that reads other files than the others works on the wrong cluster.
     #[test]
     fn all_commands_read_the_same_files() {

@@ -28,6 +28,7 @@ mod max_age;
 mod open;
 mod overload;
 mod past;
+mod patches;
 mod queries;
 mod recovery;
 mod refusals;

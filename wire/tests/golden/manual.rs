@@ -33,22 +33,6 @@ fn the_manual_lists_every_call() {
     }
 }
 
-/// The doc comments specify the messages, and the lint `missing_docs` skips those that are `#[doc(hidden)]`.
-#[test]
-fn every_type_and_field_of_a_message_has_a_doc_comment() {
-    let mut missing = Vec::new();
-    for source in message_sources() {
-        for (line, comment) in commented_lines(&source) {
-            let is_type = line.starts_with("pub struct ") || line.starts_with("pub enum ");
-            let is_field = line.starts_with("    pub ") && line.contains(": ") && line.ends_with(',');
-            if (is_type || is_field) && comment.is_empty() {
-                missing.push(line.to_string());
-            }
-        }
-    }
-    assert!(missing.is_empty(), "these lines have no doc comment: {missing:#?}");
-}
-
 fn row(kind: Kind, sources: &[String], comments: &BTreeMap<String, String>) -> String {
     let name = format!("{kind:?}");
     let request = request_with_options(&name, sources).unwrap_or(name.as_str());

@@ -1,5 +1,9 @@
 //! Samples of the requests that have options, with every option set.
 
+use beam_wire::message::loads::ApiHistoryRows;
+use beam_wire::message::history::{ApiHistory, Subset};
+use beam_wire::message::indexes::ViewAllIndexes;
+use beam_wire::message::view::ViewLastWrite;
 use super::values::version;
 use super::{Samples, hex, type_name};
 use beam_wire::message::Call;
@@ -121,6 +125,14 @@ pub fn add(samples: &mut Samples) {
         TraverseRequest { at, range: Range::ALL, traversal, options: TraverseOptions { graphs: Some(ids.clone()) } },
     );
     request(samples, TermsRequest { at, ids, options: TermsOptions { languages_only: true } });
+    let read = ViewLastWrite { at, paths: vec![7, 1 << 60] };
+    request(samples, LastWriteRequest { read, options: LastWriteOptions { ignores_clears: true } });
+    request(samples, CheckpointRequest { epoch: Some(at.epoch), options: CheckpointOptions { is_packed: true } });
+    let indexes = ViewAllIndexes { at, indexes: Vec::new(), options: IndexOptions { has_only_texts: true } };
+    samples.text("ViewAllIndexes", "only-texts", hex(&Encoded::of(&indexes).bytes()));
+    let history = ApiHistory { after: None, until: Position::Latest, subset: Subset::default(), limit: 300 };
+    let rows = ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads: true } };
+    samples.text("ApiHistoryRows", "splits-loads", hex(&Encoded::of(&rows).bytes()));
 
     let piece = ViewPieceOf { piece: super::views::piece(), query: super::calls::query_text(), memory_bytes: 300 };
     let ViewPieceOf { piece, query, memory_bytes } = piece;
