@@ -27,7 +27,7 @@ pub struct Figure {
     pub name: String,
     /// The value.
     pub value: f64,
-    /// Its unit.
+    /// The unit of the figure.
     pub unit: &'static str,
     /// The lower bound or baseline, from the same run.
     pub floor: Option<Other>,
@@ -40,7 +40,7 @@ pub struct Figure {
 pub struct Other {
     /// What was measured.
     pub name: &'static str,
-    /// Its value, in the unit of the figure.
+    /// The value of the floor or peer, in the unit of the figure.
     pub value: f64,
     /// The figure divided by this.
     pub ratio: f64,

@@ -130,7 +130,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
 
 struct Head {
     status: u16,
-    /// That of the body, unless that is chunked.
+    /// The length of the body, unless it is chunked.
     length: Option<usize>,
     location: Option<String>,
 }

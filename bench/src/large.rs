@@ -37,7 +37,7 @@ pub struct Args {
 enum Change {
     Insert,
     Replace,
-    /// Those that a hash puts into these tenths.
+    /// Deletes the facts that a hash puts into these tenths.
     Delete([u64; 2]),
 }
 

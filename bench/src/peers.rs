@@ -38,7 +38,7 @@ impl Programs {
 pub struct Peer {
     pub name: &'static str,
     server: Server,
-    /// Of its endpoint for queries.
+    /// The path of the server's endpoint for queries.
     path: &'static str,
     /// Until the facts were durable.
     pub load_seconds: f64,

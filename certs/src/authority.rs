@@ -31,7 +31,7 @@ const MAKE: &str = "`beam cert ca`";
 #[derive(Debug)]
 pub struct Authority {
     cluster: Name,
-    /// Its own root certificate, then the other trusted ones.
+    /// The authority's own root certificate, then the other trusted ones.
     roots: Vec<CertificateDer<'static>>,
     key: PrivatePkcs8KeyDer<'static>,
     not_after: Duration,

@@ -105,7 +105,7 @@ impl Certificate {
         Validity::new(self.issuer, self.not_before, self.not_after)
     }
 
-    /// Its identity.
+    /// Returns the identity of the certificate.
     pub(crate) fn identity(&self, what: &str) -> Result<Identity, CertError> {
         Ok(self.principal(what)?.identity)
     }

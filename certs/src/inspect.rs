@@ -29,7 +29,7 @@ pub struct CertificateReport {
     pub is_authority: bool,
     /// Who has signed it.
     pub issuer: Issuer,
-    /// Its serial number, in hexadecimal digits.
+    /// The serial number of the certificate, in hexadecimal digits.
     pub serial: String,
     /// The start of its validity, in Unix time.
     pub not_before: Duration,

@@ -108,7 +108,7 @@ impl Revocations {
         self.all.is_empty()
     }
 
-    /// Those that a trusted authority of the cluster has signed. Of several for one name, only the newest one matters.
+    /// Returns the revocations that a trusted authority of the cluster has signed. Of several for one name, only the newest one matters.
     pub fn signed_by(
         &self,
         roots: &[CertificateDer<'_>],

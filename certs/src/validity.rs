@@ -36,7 +36,7 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// That of a certificate with these two times.
+    /// Returns the validity of a certificate with these two times.
     pub(crate) fn new(issuer: Issuer, not_before: Duration, not_after: Duration) -> Validity {
         match issuer {
             Issuer::Beam => Validity { not_before, not_after },
@@ -47,18 +47,18 @@ impl Validity {
         }
     }
 
-    /// That of credentials.
+    /// Returns the validity of credentials.
     pub fn of(credentials: &Credentials) -> Validity {
         credentials.parsed.validity()
     }
 
-    /// That of the certificate which an endpoint uses.
+    /// Returns the validity of the certificate that an endpoint uses.
     pub fn of_tls(tls: &Tls) -> Validity {
         let issuer = Certificate::of_tls(tls).map_or(Issuer::Beam, |own| own.issuer);
         Validity::new(issuer, tls.not_before, tls.not_after)
     }
 
-    /// That of the certificate with which a peer has opened its connection.
+    /// Returns the validity of the certificate with which a peer has opened its connection.
     pub fn of_peer(peer: &Peer) -> Validity {
         let read = peer.certificate().and_then(|chain| Certificate::read(&split_chain(&chain).0, "it").ok());
         let issuer = read.map_or(Issuer::Beam, |certificate| certificate.issuer);

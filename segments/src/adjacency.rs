@@ -31,7 +31,7 @@ impl Adjacency {
         Some(Adjacency { keys: ranks, lists })
     }
 
-    /// Its memory.
+    /// Returns the size of the lists in memory.
     pub fn bytes(&self) -> usize {
         size_of::<Adjacency>() + self.keys.bytes() + self.lists.bytes()
     }

@@ -58,9 +58,9 @@ pub fn encode(values: &[u64], out: &mut Vec<u8>) {
 struct Shape {
     lowest: u64,
     bits: usize,
-    /// None unless the values ascend.
+    /// The bits of the largest step between values; none unless the values ascend.
     delta_bits: Option<usize>,
-    /// None if they are too many.
+    /// The distinct values; none if they are too many.
     distinct: Option<Distinct>,
 }
 

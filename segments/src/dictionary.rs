@@ -37,7 +37,7 @@ impl DictionaryIndex {
         [self.section.pages(), self.first.len()] == [(self.ids as usize).div_ceil(PAGE_IDS); 2]
     }
 
-    /// It has the lowest of all ids.
+    /// Returns whether the dictionary has the default graph, which has the lowest of all ids.
     pub fn has_default_graph(&self) -> bool {
         self.first.first() == Some(&TermId::DEFAULT_GRAPH)
     }
@@ -336,7 +336,7 @@ struct EncodedPage<'a> {
 }
 
 impl EncodedPage<'_> {
-    /// None if the content is not that of so many ids.
+    /// Returns the page, or none if the content is not that of so many ids.
     fn new(content: &[u8], first: TermId, count: usize) -> Option<EncodedPage<'_>> {
         let (stored, rest) = content.split_first_chunk()?;
         let own = ID_BYTES.checked_sub(usize::from(*rest.first()?)).filter(|own| *own > 0)?;

@@ -34,7 +34,7 @@ const SCANNED_ROWS_MIN: usize = 32;
 pub(crate) struct Stretch {
     /// The number of the table.
     table: usize,
-    /// Its position among the stretches of that table.
+    /// The position of the stretch among the stretches of its table.
     number: usize,
 }
 
@@ -146,7 +146,7 @@ impl Segment {
 }
 
 impl Excerpt {
-    /// Its memory.
+    /// Returns the size of the excerpt in memory.
     fn bytes(&self) -> usize {
         size_of::<Excerpt>() + self.locals.bytes() + size_of_val(&*self.ids)
     }

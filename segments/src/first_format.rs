@@ -30,11 +30,11 @@ const FIRST_LIVE: u64 = 2;
 /// What a row says about its fact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value {
-    /// It is deleted: 0.
+    /// The fact is deleted: 0.
     Deleted,
-    /// It changes often, and the view has stored elsewhere whether it is live: 1.
+    /// The fact changes often, and the view has stored elsewhere whether it is live: 1.
     Hot,
-    /// It was inserted at this index: the index plus 2.
+    /// The fact was inserted at this index: the index plus 2.
     Live(LogIndex),
 }
 

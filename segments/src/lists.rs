@@ -12,7 +12,7 @@ impl Ranks {
     /// The number of an id that is not in the set.
     pub const ABSENT: u32 = u32::MAX;
 
-    /// None if the lowest and the highest id are further apart than `span_max`.
+    /// Returns the set of some ids, or none if the lowest and the highest id are further apart than `span_max`.
     pub fn new(ids: &[u32], span_max: usize) -> Option<Ranks> {
         let (lowest, highest) = ids.iter().fold((u32::MAX, 0), |(low, high), id| (low.min(*id), high.max(*id)));
         let span = Some(highest.saturating_sub(lowest) as usize).filter(|span| *span <= span_max)?;

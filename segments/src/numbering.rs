@@ -21,7 +21,7 @@ impl Numbering {
         self.len
     }
 
-    /// Its size in memory.
+    /// Returns the size of the index in memory.
     pub fn bytes(&self) -> usize {
         size_of_val(&*self.slots)
     }

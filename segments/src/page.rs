@@ -27,10 +27,10 @@ pub(crate) const PREFETCHED_PAGES_MIN: usize = 8;
 
 /// An immutable file.
 pub trait ReadAt: Send + Sync + 'static {
-    /// Its name, for errors.
+    /// Returns the name of the file, for errors.
     fn name(&self) -> &str;
 
-    /// Its size in bytes.
+    /// Returns the size of the file in bytes.
     fn bytes(&self) -> u64;
 
     /// Fills `out` with the bytes from `offset` on.

@@ -43,12 +43,12 @@ impl Packed {
         Packed(stored)
     }
 
-    /// Its bytes as a file has them.
+    /// Returns the bytes of the piece as a file has them.
     pub fn into_stored(self) -> Vec<u8> {
         self.0
     }
 
-    /// Its size.
+    /// Returns the size of the piece as it is stored.
     pub fn len(&self) -> usize {
         self.0.len()
     }

@@ -24,7 +24,7 @@ impl Symbols {
         Symbols { pages, table: table.collect() }
     }
 
-    /// Its memory.
+    /// Returns the size of the symbols in memory.
     pub fn bytes(&self) -> usize {
         size_of_val(&*self.table)
     }

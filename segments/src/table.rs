@@ -83,7 +83,7 @@ impl TableIndex {
         [self.section.pages(), self.first.len()] == [(self.rows as usize).div_ceil(PAGE_ROWS); 2]
     }
 
-    /// Its memory.
+    /// Returns the size of the index in memory.
     pub fn bytes(&self) -> usize {
         8 * self.section.pages() + size_of_val(&*self.first) + size_of_val(&*self.lifetimes_of_pages)
     }

@@ -26,7 +26,7 @@ pub type LiveTable = (u64, Order);
 pub struct Tombstone {
     /// The table of the row.
     pub target: LiveTable,
-    /// Its position there.
+    /// The position of the row in its table.
     pub position: u64,
     /// The index of its deletion.
     pub deleted: u64,

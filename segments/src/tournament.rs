@@ -13,7 +13,7 @@ pub(crate) struct Tournament<K> {
 }
 
 impl<K: Ord + Copy> Tournament<K> {
-    /// None if there are no inputs.
+    /// Returns a tournament of the heads, or none if there are no inputs.
     pub fn of(heads: Vec<K>) -> Option<Tournament<K>> {
         let mut losers = vec![0; heads.len()];
         let mut winners: Vec<usize> = losers.iter().copied().chain(0..heads.len()).collect();

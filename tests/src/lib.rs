@@ -46,7 +46,7 @@ const CLIENTS_MAX: u8 = 12;
 pub struct SimCluster {
     /// Clock, chance, network and DNS.
     pub world: SimWorld,
-    /// Its topology, with simulated addresses.
+    /// The topology of the cluster, with simulated addresses.
     pub topology: Arc<Topology>,
     authority: Authority,
     disks: BTreeMap<Name, Arc<SimDisk>>,
@@ -144,7 +144,7 @@ impl SimCluster {
         self.all_datacenters().position(|d| d == datacenter).expect("a datacenter of the topology") as u8 + 1
     }
 
-    /// Those of the topology, and those that were removed from it.
+    /// Returns the datacenters of the topology, and those that were removed from it.
     fn all_datacenters(&self) -> impl Iterator<Item = &Name> {
         self.numbered.iter().chain(self.topology.datacenters.iter().filter(|name| !self.numbered.contains(name)))
     }

@@ -17,7 +17,7 @@ listed! {
         MorselOvertakes,
         /// A split query is finished without the rows of its last range.
         LastRangeLost,
-        /// Of an entry whose writes several threads note, only the first share reaches the hash of the verdicts.
+        /// When several threads note the writes of an entry, only the first share reaches the hash of the verdicts.
         DividedWritesUnhashed,
         /// A merge drops a term that the rows of another segment need.
         LentTermDropped,

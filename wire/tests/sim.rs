@@ -236,7 +236,7 @@ fn killing_a_host_ends_all_of_its_tasks_and_children() {
     });
 }
 
-/// It would take all places if it could. Without a share for each address, none of the 20 clients gets in.
+/// The silent dialler would take all places if it could. Without a share for each address, none of the 20 clients gets in.
 #[test]
 fn silent_dialers_at_one_address_keep_nobody_out() {
     SimWorld::run(9, |world| async move {

@@ -13,7 +13,7 @@ pub struct Content {
 }
 
 impl Content {
-    /// Of JSON or N-Triples.
+    /// Returns the content of a result in JSON or N-Triples.
     pub fn of(query: &str, result: &[u8]) -> Result<Content> {
         let (mut content, concatenates) = (Content::default(), query.to_uppercase().contains("GROUP_CONCAT"));
         let document = Document::read(result)?;

@@ -35,7 +35,7 @@ pub struct Args {
 #[derive(Clone, Copy)]
 struct Spent {
     busiest_view: f64,
-    /// That of the api node and of all views.
+    /// The CPU time of the api node and of all views.
     all: f64,
     rows: usize,
 }

@@ -12,7 +12,7 @@ const LINKS_MAX: usize = 1000;
 
 #[derive(Default)]
 struct Node {
-    /// Those with it as their subject.
+    /// The number of facts with this node as their subject.
     facts: usize,
     /// In both directions.
     links: Vec<TermId>,

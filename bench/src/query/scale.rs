@@ -48,7 +48,7 @@ struct Load {
     client_ms: f64,
     /// The CPU time for reading the same file on one thread, and dropping its facts.
     reader_ms: f64,
-    /// Of all views together.
+    /// The bytes that all views together have written.
     written_bytes: f64,
     kept_bytes: f64,
 }

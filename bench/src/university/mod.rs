@@ -10,9 +10,9 @@ use std::io::{BufWriter, Write};
 use tempfile::NamedTempFile;
 
 const PREFIX: &str = "PREFIX : <urn:u:>";
-/// Those of a university, which has about 100,000 facts.
+/// The number of departments of a university, which has about 100,000 facts.
 const DEPARTMENTS: u64 = 18;
-/// Those of a department.
+/// The number of faculty members of a department.
 const FACULTY: u64 = 36;
 const STUDENTS: u64 = 520;
 const ARTICLES: u64 = 400;

@@ -13,7 +13,7 @@ pub const DATACENTERS: usize = 3;
 /// Three datacenters and the networks between them.
 #[derive(Clone, Debug)]
 pub struct Profile {
-    /// Its name, or that of its file.
+    /// The name of the profile, or that of its file.
     pub name: String,
     /// In the order in which the links name them. The log prefers to be led from the first.
     pub datacenters: Vec<Name>,

@@ -263,7 +263,7 @@ impl Run {
         loads
     }
 
-    /// Of all measurements.
+    /// Returns the latencies of all measurements.
     pub fn all_latencies(&self) -> impl Iterator<Item = &Latency> {
         self.latencies.iter().chain(self.losses.iter().flat_map(|loss| &loss.latencies))
     }

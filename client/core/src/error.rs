@@ -125,7 +125,7 @@ pub enum ClientError {
         attempts: u32,
         /// The last api node.
         node: Name,
-        /// Its error.
+        /// The error from the last api node.
         error: CallError,
     },
     /// The transaction exceeds a size limit. It was not sent.

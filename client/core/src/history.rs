@@ -174,7 +174,7 @@ pub(crate) fn ended_early() -> CallError {
 /// The facts that only one of two versions has. Dropping it cancels the call.
 pub struct Difference {
     node: Name,
-    /// None after the last reply.
+    /// The replies of the call; none after the last reply.
     replies: Option<Caller<InDatabase<DifferenceRequest>>>,
     ready: std::vec::IntoIter<FactChange>,
     /// Keeps the connections open.

@@ -55,7 +55,7 @@ impl NamedLoad {
         *lock(&self.reached)
     }
 
-    /// Its name. None before its first transaction, and if the api nodes are of a release that knows no loads.
+    /// Returns the name of the load. Returns none before its first transaction, and if the api nodes are of a release that knows no loads.
     pub fn id(&self) -> Option<LoadId> {
         self.id.get().copied().flatten()
     }

@@ -18,7 +18,7 @@ pub(crate) struct EncodedRows {
 }
 
 impl EncodedRows {
-    /// None unless the reply has rows or triples.
+    /// Returns the rows or triples of a reply, or none if it has neither.
     pub fn of(reply: &Bytes) -> Option<EncodedRows> {
         let ((variant, count), rest): ((u32, usize), _) = codec::take(reply).ok()?;
         let has_rows = matches!(variant, ROWS | TRIPLES) && count > 0;

@@ -173,7 +173,7 @@ fn a_request_that_an_old_epoch_may_still_commit_is_not_made_again() {
     }
 }
 
-/// Its result does not depend on the cluster.
+/// The result of such a transaction does not depend on the cluster.
 #[test]
 fn a_transaction_without_reads_and_writes_sends_nothing() {
     play(|stage| async move {

@@ -79,7 +79,7 @@ pub struct ApiOptions {
     pub limits: Limits,
     /// How much of the log is retained.
     pub truncate: TruncateOptions,
-    /// It has the URLs that SERVICE and LOAD may call.
+    /// The topology, which has the URLs that SERVICE and LOAD may call.
     pub topology: Option<LiveTopology>,
 }
 

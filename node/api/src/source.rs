@@ -27,7 +27,7 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    /// Those of another database. Their caches share the memory of these.
+    /// Returns the sources of another database. Their caches share the memory of these sources.
     pub fn of(&self, database: Database) -> Sources {
         Sources {
             fanout: Arc::new(self.fanout.of(database.id)),

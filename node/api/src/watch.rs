@@ -160,7 +160,7 @@ impl Watches {
         Ok(changes.filter(|(_, changes)| changes.facts.len() > 0).collect())
     }
 
-    /// Those of the touched facts that existed at a version.
+    /// Returns the touched facts that existed at a version.
     async fn live(&self, written: &[WatchedTransaction], at: Version, deadline: Instant) -> Result<HashSet<Fact>, CallError> {
         let mut touched: Vec<Fact> = written.iter().flat_map(|w| w.facts().map(|(fact, _)| fact)).collect();
         touched.sort_unstable();
@@ -225,7 +225,7 @@ struct Run {
 #[derive(Debug)]
 enum Alone {
     Bulk(Box<Bulk>),
-    /// It drops the database, unless it is rejected.
+    /// The entry drops the database, unless it is rejected.
     Drop,
 }
 

@@ -19,9 +19,9 @@ pub struct Source<V> {
     pub cluster: Name,
     /// The name under which this client copies.
     pub me: Name,
-    /// Its log.
+    /// The log of the cluster.
     pub log: RemoteLog,
-    /// Its views.
+    /// The views of the cluster.
     pub views: V,
     /// How long log nodes and views may take to respond.
     pub idle: Duration,

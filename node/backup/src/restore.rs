@@ -19,11 +19,11 @@ use std::sync::Arc;
 
 /// The log to create.
 pub struct NewLog {
-    /// Its directory.
+    /// The directory of the log.
     pub disk: Arc<dyn Disk>,
     /// Storage options.
     pub options: StoreOptions,
-    /// Its first member.
+    /// The first member of the log.
     pub node: LogNode,
     /// The content of the entry that starts its epoch.
     pub body: AnnouncementBody,

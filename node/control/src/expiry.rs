@@ -21,7 +21,7 @@ pub struct Expiring {
 }
 
 impl Expiring {
-    /// None unless a certificate with this validity should have been renewed by now. All are Unix times.
+    /// Returns the node as expiring if a certificate with this validity should have been renewed by now, and none otherwise. All times are Unix times.
     pub fn of(node: &Name, not_before: Duration, not_after: Duration, now: Duration) -> Option<Expiring> {
         let validity = Validity { not_before, not_after };
         validity.is_overdue(now).then(|| Expiring { node: node.clone(), days: validity.days_left(now) })

@@ -70,7 +70,7 @@ impl Share {
 pub struct Portion {
     /// The size of all its files.
     pub held_bytes: u64,
-    /// Its limit, in eighths of the budget.
+    /// The owner's limit, in eighths of the budget.
     pub eighths: u64,
 }
 

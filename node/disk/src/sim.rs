@@ -223,7 +223,7 @@ impl SimDisk {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// None for a disk without delays: it needs no clock, so it also works outside of a runtime.
+    /// Returns the current time, or none for a disk without delays: that needs no clock, so it also works outside of a runtime.
     fn now(&self) -> Option<Instant> {
         let timed = self.options.sync > Duration::ZERO || self.options.stall_one_in > 0;
         timed.then(|| self.env.now())

@@ -10,17 +10,17 @@ use std::time::Duration;
 pub struct Candidate {
     /// The view.
     pub view: Name,
-    /// It is in our own datacenter.
+    /// The view is in our own datacenter.
     pub home: bool,
-    /// Of several in the same state, those with the lowest value are asked: that of its SRV record (RFC 2782).
+    /// The priority of the view's SRV record (RFC 2782). Of several views in the same state, those with the lowest value are asked.
     pub priority: u16,
-    /// Its share of requests, also of its SRV record.
+    /// The view's share of requests, also from its SRV record.
     pub weight: u16,
     /// How many entries it must still apply before it can answer.
     pub behind: u64,
-    /// It is about to stop: ask it only when no other view is left.
+    /// The view is about to stop: ask it only when no other view is left.
     pub draining: bool,
-    /// It failed or was slow lately: ask it only when no other view can answer.
+    /// The view failed or was slow lately: ask it only when no other view can answer.
     pub ejected: bool,
     /// Our own requests that it has not answered yet.
     pub in_flight: u32,

@@ -44,7 +44,7 @@ pub enum Next<P> {
         attempt: usize,
         /// What to send.
         parts: Vec<P>,
-        /// It is a hedge: other attempts are running, and slower than their hedge delay.
+        /// The attempt is a hedge: other attempts are running, and slower than their hedge delay.
         hedge: bool,
     },
     /// Do nothing until this time.
@@ -66,7 +66,7 @@ pub enum GiveUp {
 #[derive(Debug)]
 pub struct Hedge {
     deadline: Duration,
-    /// It decides for one part of an attempt that was split over several views. The attempt's requests have already added to the budget.
+    /// The decisions are for one part of an attempt that was split over several views. The attempt's requests have already added to the budget.
     within: bool,
     attempts: Vec<Running>,
     failed: BTreeSet<Name>,

@@ -164,7 +164,7 @@ impl Fanout {
         }
     }
 
-    /// It runs on this node.
+    /// Sets the node on which the fanout runs.
     pub fn on(self, node: Name) -> Fanout {
         Fanout { node: Some(node), ..self }
     }

@@ -16,7 +16,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// It also counts for each view.
+    /// Returns a tally that also counts for each view.
     pub fn detailed() -> Tally {
         Tally { traffic: Some(Mutex::default()), ..Tally::default() }
     }
@@ -43,12 +43,12 @@ impl Tally {
         self.requests.load(Ordering::Relaxed)
     }
 
-    /// Those among them that were sent because another was slower than the hedge delay.
+    /// Returns the number of requests that were sent because another was slower than the hedge delay.
     pub fn hedges(&self) -> u64 {
         self.hedges.load(Ordering::Relaxed)
     }
 
-    /// Those among them that were sent only to see whether an ejected view has recovered.
+    /// Returns the number of requests that were sent only to see whether an ejected view has recovered.
     pub fn probes(&self) -> u64 {
         self.probes.load(Ordering::Relaxed)
     }

@@ -55,7 +55,7 @@ pub(crate) type Evaluate = for<'a> fn(&[Cell<'a>], &dyn Context) -> Result<Cell<
 
 #[derive(Clone, Copy)]
 pub(crate) enum Implementation {
-    /// It looks at variables or skips arguments, so the engine evaluates it.
+    /// The function looks at variables or skips arguments, so the engine evaluates it.
     Engine,
     Plain(Evaluate),
     /// To the datatype that names the function.

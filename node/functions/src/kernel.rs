@@ -58,7 +58,7 @@ pub enum Rewrite {
 }
 
 impl Kernel {
-    /// None if the constants of the call do not allow it.
+    /// Returns the kernel for a call, or none if the constants of the call do not allow it.
     pub(crate) fn new(
         kind: KernelKind,
         constants: &[Option<&Term>],

@@ -56,7 +56,7 @@ pub(crate) enum Access {
 /// Admits the callers of a file of tokens.
 pub(crate) struct Guard {
     env: Env,
-    /// None while the file is unusable: it may revoke a token, so all are refused.
+    /// The directory of tokens; none while the file is unusable: it may revoke a token, so all are refused.
     directory: watch::Receiver<Option<Arc<Directory>>>,
     users: Users,
     visitors: Visitors,
@@ -150,7 +150,7 @@ impl Guard {
         self.directory.borrow().clone().ok_or_else(unusable)
     }
 
-    /// None if the sender shows no credential.
+    /// Returns the holder of the sender's credential, or none if the sender shows no credential.
     async fn holder(&self, sender: &Sender) -> Result<Option<Arc<Caller>>, Problem> {
         let directory = self.directory()?;
         let revoked = || unknown("the client certificate is unknown or revoked");

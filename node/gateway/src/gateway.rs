@@ -34,7 +34,7 @@ use tokio::sync::Semaphore;
 pub struct GatewayOptions {
     /// Where it listens.
     pub listen: SocketAddr,
-    /// Its names and its certificate, and the pages that may use it.
+    /// The gateway's names and certificate, and the pages that may use it.
     pub site: Site,
     /// Without tokens, every request may do what the gateway's certificate may.
     pub tokens: Option<TokenOptions>,
@@ -198,7 +198,7 @@ pub(crate) struct Gateway {
     pub client: Client,
     pub site: Site,
     pub access: Arc<Access>,
-    /// Those of tokens that have none of their own.
+    /// The limits of tokens that have none of their own.
     pub limits: Limits,
     pub drain: Arc<Drain>,
     pub login: Option<Login>,

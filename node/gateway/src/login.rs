@@ -18,7 +18,7 @@ const SCOPES: [&str; 3] = ["openid", "profile", "email"];
 /// The page as a client of the provider.
 #[derive(Clone)]
 pub struct Login {
-    /// Its client id.
+    /// The client id of the page.
     pub client: String,
     /// The file with its client secret. It is read for each request, so that the secret can be replaced.
     pub secret: Option<PathBuf>,

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// What a node reports of itself.
 pub trait Source: Send + Sync + 'static {
-    /// Its metrics, in the text format of Prometheus.
+    /// Returns the metrics of the node, in the text format of Prometheus.
     fn metrics(&self) -> BoxFuture<'_, String>;
 
     /// Whether it has caught up, or else why not. It does not wait, because probes have short timeouts.

@@ -17,11 +17,11 @@ use url::{Host, Url};
 /// Under which names a gateway is reached, and by which pages.
 #[derive(Clone, Default)]
 pub struct Site {
-    /// Its public URL, if that is not the one that requests name.
+    /// The public URL of the gateway, if that is not the one that requests name.
     pub url: Option<Url>,
     /// The origins of other pages that may use it, as browsers write them.
     pub origins: Vec<String>,
-    /// Its certificate, whose names it accepts.
+    /// The certificate of the gateway, whose names the gateway accepts.
     pub tls: Option<Arc<Tls>>,
     /// How many proxies each request has passed. With any, the gateway believes what they say of its host, scheme and sender.
     pub proxies: u8,

@@ -19,7 +19,7 @@ const READ_EVERY: Duration = Duration::from_secs(5);
 pub struct TlsFiles {
     /// The certificate, followed by its chain.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// The private key of the certificate.
     pub key: PathBuf,
     /// The authorities of client certificates, if clients may present one.
     pub client_ca: Option<PathBuf>,

@@ -28,7 +28,7 @@ pub struct Token {
     pub name: Name,
     /// What its holder presents.
     pub credential: Credential,
-    /// Its role.
+    /// The role of the holder.
     pub role: ClientRole,
     /// The databases in which it has its rights; none for [those of its role](Token::grant). Earlier releases refuse a file with this
     /// key, so they cannot mistake the token for one of `default`.
@@ -38,10 +38,10 @@ pub struct Token {
     pub read: Option<GraphSet>,
     /// The graphs that it may write, if it may read them; none for all.
     pub write: Option<GraphSet>,
-    /// It may use SERVICE and LOAD. Earlier releases refuse a file with this key.
+    /// The holder may use SERVICE and LOAD. Earlier releases refuse a file with this key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub federate: bool,
-    /// It sees the state of the cluster, whatever it may read. Earlier releases refuse a file with this key.
+    /// The holder sees the state of the cluster, whatever it may read. Earlier releases refuse a file with this key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub monitor: bool,
     /// Limits instead of those of the gateway.
@@ -101,7 +101,7 @@ impl From<Grant> for Databases {
 pub enum Credential {
     /// The BLAKE3 hash of a secret, in hex.
     SecretHash(String),
-    /// That of a certificate in DER.
+    /// The BLAKE3 hash of a certificate in DER, in hex.
     CertificateHash(String),
     /// Nothing.
     Anonymous,
@@ -113,14 +113,14 @@ pub enum Credential {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Issuer {
-    /// Their `iss`, exactly.
+    /// The `iss` of the JWTs, exactly.
     pub url: String,
-    /// Their audience, or a member of it.
+    /// The audience of the JWTs, or a member of it.
     pub audience: String,
     /// The claim that has the audience, if that is not `aud`. Earlier releases refuse a file with this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audience_claim: Option<String>,
-    /// They have all of these.
+    /// The JWTs have all of these claims.
     pub claims: Vec<Claim>,
     /// A file with the keys of the issuer, relative to the file of tokens. Without one, the issuer is asked.
     pub jwks: Option<PathBuf>,
@@ -137,7 +137,7 @@ impl Issuer {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Claim {
-    /// Its place, as a JSON pointer (RFC 6901).
+    /// The place of the value, as a JSON pointer (RFC 6901).
     pub pointer: String,
     /// A string, or the JSON of a number or a Boolean.
     pub value: String,
@@ -181,12 +181,12 @@ pub fn read_keys(file: &Path) -> Result<serde_json::Value, String> {
 }
 
 impl Credential {
-    /// That of a secret.
+    /// Returns the credential of a secret.
     pub fn of_secret(secret: &[u8]) -> Credential {
         Credential::SecretHash(blake3::hash(secret).to_string())
     }
 
-    /// That of a certificate in DER.
+    /// Returns the credential of a certificate in DER.
     pub fn of_certificate(der: &[u8]) -> Credential {
         Credential::CertificateHash(blake3::hash(der).to_string())
     }
@@ -224,13 +224,13 @@ pub enum TokensError {
     /// There is no file.
     #[error("{} does not exist: `beam token create NAME --tokens FILE` makes it", .0.display())]
     Missing(PathBuf),
-    /// It cannot be read or written.
+    /// The file cannot be read or written.
     #[error("cannot use {}: {}", .0.display(), .1)]
     Io(PathBuf, io::Error),
-    /// Its content is wrong.
+    /// The content of the file is wrong.
     #[error("{} is not a valid file of tokens: {}. Correct it, or restore a copy", .0.display(), .1)]
     Invalid(PathBuf, serde_json::Error),
-    /// It has another format.
+    /// The file has another format.
     #[error("{} has format {}, and this release reads format {FORMAT}: upgrade it", .0.display(), .1)]
     Newer(PathBuf, u32),
 }

@@ -48,9 +48,9 @@ pub struct Load<'a> {
 struct OpenFile {
     progress: Progress,
     number: FileNumber,
-    /// Its facts so far that are committed, or are shapes.
+    /// The number of the file's facts so far that are committed, or are shapes.
     facts: u64,
-    /// It is not empty, even if an interrupted load or another file has loaded all of its facts.
+    /// The file is not empty, even if an interrupted load or another file has loaded all of its facts.
     has_facts: bool,
 }
 

@@ -65,18 +65,18 @@ impl Settings {
 /// What a load does to the facts that its graph has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// They stay.
+    /// The facts of the graph stay.
     Add,
-    /// They are deleted in the same transaction.
+    /// The facts of the graph are deleted in the same transaction.
     Replace,
 }
 
 /// Where a load or a follower begins.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Start {
-    /// It begins after what an earlier run has committed.
+    /// The load or follower begins after what an earlier run has committed.
     Resume,
-    /// It reads everything again.
+    /// The load or follower reads everything again.
     Restart,
 }
 

@@ -22,7 +22,7 @@ pub const OLD_FACTS_STAY: &str = "What was loaded stays, so the blank nodes of a
     `beam load --compare` prints the patch that removes them";
 
 pub struct Journal {
-    /// None if the load can't go on after an interruption.
+    /// The file of the record; none if the load can't go on after an interruption.
     file: Option<RecordFile>,
     record: Record,
     files_hash: FilesHash,

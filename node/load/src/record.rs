@@ -24,7 +24,7 @@ use std::time::UNIX_EPOCH;
 pub struct Record {
     /// The number of files that are loaded completely.
     pub files: usize,
-    /// Their [`FilesHash`].
+    /// The [`FilesHash`] of the files that are loaded completely.
     pub files_hash: String,
     /// The number of facts of the next file that are loaded.
     pub facts: u64,

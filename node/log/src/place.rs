@@ -50,7 +50,7 @@ struct Held {
     committed: Option<LogIndex>,
     /// The leader of its entry at the place's index, if it has one.
     leader: Option<LeaderId>,
-    /// It has an entry where the reader has its last one with data, and that entry is another.
+    /// The log node has an entry where the reader has its last one with data, and that entry is another.
     has_other_proposal: bool,
     /// The command format that the log began with, if the proof needs it and the log still has its first entry.
     first_format: Option<u16>,

@@ -81,7 +81,7 @@ pub fn is_setback(earlier: Timestamp, later: Timestamp) -> bool {
     later.after(SKEW_MAX * 2) < earlier
 }
 
-/// Of an even number of clocks, the earlier one in the middle is the median: the log can catch up with a time, but not go back.
+/// Returns the node's own time if it is near the median of all clocks, or else the median. With an even number of clocks, the earlier one in the middle is the median: the log can catch up with a time, but not go back.
 fn trusted(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
     times.push(own);
     times.sort_unstable();

@@ -95,7 +95,7 @@ pub struct Course {
 /// never copied by snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotData {
-    /// None before the cluster is initialized.
+    /// The epoch; none before the cluster is initialised.
     pub epoch: Option<Epoch>,
     /// As of the sender, which may be ahead of the snapshot: applying entries again changes nothing.
     pub course: Course,

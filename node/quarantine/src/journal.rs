@@ -45,7 +45,7 @@ pub(super) struct Crash {
     pub entries: Vec<Entry>,
 }
 
-/// None if there is no readable journal from this boot of the machine.
+/// Reads the crash that a journal records. Returns none if there is no readable journal from this boot of the machine.
 pub(super) fn read(path: &Path) -> Option<Crash> {
     let at = fs::metadata(path).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
     let content = fs::read(path).ok()?;
@@ -77,7 +77,7 @@ impl Journal {
         self.write(entry, 1 + slot);
     }
 
-    /// It overwrites the text, which may be data that is erased later.
+    /// Frees a slot and overwrites its text, which may be data that is erased later.
     pub fn free(&self, slot: usize) {
         self.write(&[0; SLOT_BYTES], 1 + slot);
     }

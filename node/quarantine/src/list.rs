@@ -35,7 +35,7 @@ const SUCCESSES_MAX: usize = 1024;
 /// See the top of this file.
 #[derive(Default)]
 pub struct Quarantine {
-    /// None in a simulation.
+    /// The path of the file; none in a simulation.
     file: Option<PathBuf>,
     /// Each query reads it, so each thread has a lock of its own for that.
     state: ShardedLock<State>,

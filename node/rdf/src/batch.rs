@@ -76,7 +76,7 @@ pub struct Batches {
 
 /// Cuts the files into chunks.
 struct Files {
-    /// None after the last file.
+    /// The facts of the current file; none after the last file.
     current: Option<Quads>,
     number: usize,
     others: Box<dyn Iterator<Item = Result<Quads, ReadError>> + Send>,

@@ -155,7 +155,7 @@ pub struct Options {
 /// The members of an archive follow one another in the order of their names. Each has its own blank nodes.
 pub struct Quads {
     file: String,
-    /// That of the document which is being read.
+    /// The source of the document that is being read.
     source: Arc<Source>,
     parser: Option<Box<dyn Parser>>,
     /// What the parser found last.

@@ -41,7 +41,7 @@ impl Literals {
     }
 }
 
-/// None if TDB2 keeps the text.
+/// Returns the form in which TDB2 stores a literal, or none if TDB2 keeps the text.
 fn stored(written: &str, datatype: &str) -> Option<String> {
     let text = written.trim_matches([' ', '\t', '\r', '\n']);
     match datatype {
@@ -64,7 +64,7 @@ fn stored(written: &str, datatype: &str) -> Option<String> {
     }
 }
 
-/// None unless the datatype is `xsd:integer`, or derived from it.
+/// Returns the range of a datatype, or none unless the datatype is `xsd:integer` or derived from it.
 fn range_of(datatype: &str) -> Option<RangeInclusive<i64>> {
     let signed = |bits: u32| -(1 << (bits - 1))..=(1 << (bits - 1)) - 1;
     Some(match datatype {

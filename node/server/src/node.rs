@@ -61,7 +61,7 @@ pub struct NodeOptions {
     pub topology: Arc<Topology>,
     /// Which of its nodes this is.
     pub name: Name,
-    /// Its certificate.
+    /// The certificate of the node.
     pub credentials: Credentials,
     /// The newest command format that it reads, which it announces. Older than [`FORMAT`] only in tests of upgrades.
     pub format: u16,
@@ -173,7 +173,7 @@ fn reset_key(env: &Env, path: &Path) -> Result<[u8; 64]> {
 /// Why a node stops.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Ending {
-    /// It must restart to carry out an order, such as a recovery.
+    /// The node must restart to carry out an order, such as a recovery.
     Restart(String),
     /// A task that owns state has failed.
     Failed(String),

@@ -41,7 +41,7 @@ pub struct Trust {
     credentials: Mutex<Credentials>,
     /// Where revocations are kept that came from other nodes; none in a simulation.
     data: Option<PathBuf>,
-    /// None if the credentials are not from files.
+    /// The files of the credentials; none if the credentials are not from files.
     files: Option<CredentialFiles>,
     /// Locked while they are written, so that no older state replaces a newer one.
     renewals: tokio::sync::Mutex<Stored>,

@@ -29,7 +29,7 @@ pub type Findings = Vec<(Id, Finding)>;
 
 /// A report follows `sh:property` so deep at a time, because a recursive one is as deep as the data.
 const REPORT_DEPTH_MAX: usize = 16;
-/// It repeats the results of a shared property shape for one node only so often, or they could be exponentially many.
+/// A report repeats the results of a shared property shape for one node only so often, or they could be exponentially many.
 const REPEATS_MAX: u8 = 16;
 
 /// What a check is for.
@@ -167,7 +167,7 @@ impl Validator<'_, '_> {
         Ok(findings)
     }
 
-    /// Those values that do not pass.
+    /// Returns the values that do not pass the test.
     async fn failing(&self, test: &ValueTest, values: &[Id]) -> Result<Nodes> {
         let passing = match test {
             ValueTest::Class(classes) => self.instances_among(values, classes).await?,

@@ -14,7 +14,7 @@ use oxrdf::vocab::{rdf, rdfs};
 pub type KnownClasses = HashMap<(Direction, Id), Nodes>;
 
 impl Validator<'_, '_> {
-    /// Those nodes that pass `sh:class` for one of some classes.
+    /// Returns the given nodes that pass `sh:class` for one of the classes.
     pub async fn instances_among(&self, nodes: &[Id], classes: &[TermId]) -> Result<Nodes> {
         self.with_class(self.step(&rdf::TYPE.into(), Direction::Forward, nodes).await?, classes).await
     }
@@ -24,7 +24,7 @@ impl Validator<'_, '_> {
         self.stated_step(&rdf::TYPE.into(), Direction::Forward, nodes).await
     }
 
-    /// Those nodes whose type is one of some classes, or a subclass.
+    /// Returns the nodes whose type is one of the classes, or a subclass.
     pub async fn with_class(&self, mut types: Pairs, classes: &[TermId]) -> Result<Nodes> {
         let mut fitting = sorted(self.cx.ids.number(classes.iter().copied())?);
         let mut above = self.hierarchy(&without(&values_in(&types), &fitting), Direction::Forward).await?;

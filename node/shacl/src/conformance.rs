@@ -34,7 +34,7 @@ struct Cycle {
 }
 
 impl Validator<'_, '_> {
-    /// Those nodes that do not conform to a shape.
+    /// Returns the given nodes that do not conform to a shape.
     pub fn nonconforming<'f>(&'f self, shape: ShapeId, nodes: &'f [Id]) -> BoxFuture<'f, Result<Nodes>> {
         Box::pin(async move {
             let structure = &self.shapes.all[shape].structure;

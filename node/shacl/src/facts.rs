@@ -142,7 +142,7 @@ impl Validator<'_, '_> {
         self.record(&Read { given: [true; 3], ..self.read_of(direction, keys) }).map(|()| true)
     }
 
-    /// Those pairs of a property that were facts before the write.
+    /// Returns the given pairs of a property that were facts before the write.
     pub async fn stored_among(&self, property: &NamedNode, pairs: &Pairs) -> Result<Pairs> {
         let Some((stored, _)) = self.cx.data.without_changes().filter(|_| !pairs.is_empty()) else {
             return Ok(Vec::new());

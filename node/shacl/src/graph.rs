@@ -72,7 +72,7 @@ impl ShapesGraph {
         own.iter().any(|class| matches!(class, Term::Iri(iri) if classes.contains(&iri.as_str())))
     }
 
-    /// None unless it is a well-formed list.
+    /// Returns the items of the list that begins at a cell, or none unless it is a well-formed list.
     pub fn list<'g>(&'g self, mut cell: &'g Term) -> Option<Vec<&'g Term>> {
         let mut items = Vec::new();
         while !matches!(cell, Term::Iri(iri) if iri == rdf::NIL.as_str()) {

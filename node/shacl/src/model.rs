@@ -59,7 +59,7 @@ pub struct Shape {
     pub node: Term,
     /// How messages name it.
     pub name: String,
-    /// None for a node shape, whose only value is the focus node.
+    /// The path of the shape; none for a node shape, whose only value is the focus node.
     pub path: Option<Path>,
     pub targets: Vec<ShapeTarget>,
     pub constraints: Vec<Constraint>,
@@ -146,7 +146,7 @@ pub struct Sparql {
     pub arguments: Arguments,
     /// The variables that a result needs.
     pub outputs: Vec<Variable>,
-    /// They may have `{?variable}` or `{$variable}`.
+    /// The messages, which may have `{?variable}` or `{$variable}`.
     pub messages: Vec<Term>,
     /// The node of `sh:sparql`.
     pub source: Option<Term>,

@@ -33,9 +33,9 @@ pub struct Outcome<'s> {
     pub source: ConstraintId,
     pub focus: Term,
     pub value: Option<Term>,
-    /// None for the path of the shape.
+    /// The path of the result; none for the path of the shape.
     pub path: Option<Term>,
-    /// Those that a query has made of the data.
+    /// The messages that a query has made of the data.
     pub messages: Vec<Term>,
     /// Why the value does not conform to a nested shape.
     pub details: Vec<Outcome<'s>>,

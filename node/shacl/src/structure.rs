@@ -20,7 +20,7 @@ pub struct Structure {
     pub cycle: Option<usize>,
     /// A node that begins to conform to it can thereby break another shape.
     pub is_negated: bool,
-    /// It has nested shapes and several users, so checking it for each use could take exponential time.
+    /// Whether the shape has nested shapes and several users, so that checking it for each use could take exponential time.
     pub is_shared: bool,
     /// All its results are violations, also those of its property shapes.
     pub is_strict: bool,

@@ -33,7 +33,7 @@ impl Validator<'_, '_> {
         Ok(sorted(all))
     }
 
-    /// Those nodes that are targets of a shape.
+    /// Returns the given nodes that are targets of a shape.
     pub async fn targets_among(&self, shape: ShapeId, nodes: &[Id]) -> Result<Nodes> {
         let mut others = nodes.to_vec();
         for target in &self.shapes.all[shape].targets {

@@ -39,7 +39,7 @@ pub enum Warnings {
     Pass,
 }
 
-/// Its methods run one at a time. The locks only let their futures move between threads.
+/// One validation, whose methods run one at a time. The locks only let their futures move between threads.
 pub struct Validator<'a, 's> {
     pub cx: Cx<'a>,
     pub shapes: &'s Shapes,

@@ -39,9 +39,9 @@ pub enum Form {
 /// The graphs that a pattern reads.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Dataset {
-    /// Their merge is the default graph.
+    /// The graphs whose merge is the default graph.
     pub default: Vec<NamedNode>,
-    /// None for all named graphs, as after WITH.
+    /// The named graphs; none for all named graphs, as after WITH.
     pub named: Option<Vec<NamedNode>>,
 }
 
@@ -85,7 +85,7 @@ pub struct Service {
     pub is_silent: bool,
     /// The declarations that its group needs.
     pub prologue: String,
-    /// Its group as it was written, with the braces.
+    /// The group of the clause as it was written, with the braces.
     pub group: String,
     /// The variables that its rows may bind, and whether all rows do. The parser leaves this empty.
     pub variables: Vec<(Variable, bool)>,
@@ -203,7 +203,7 @@ pub struct OrderKey {
 pub struct Aggregate {
     /// What is computed.
     pub function: AggregateFunction,
-    /// None for `COUNT(*)`.
+    /// The argument of the function; none for `COUNT(*)`.
     pub argument: Option<Expression>,
     /// Equal values count once.
     pub distinct: bool,
@@ -277,7 +277,7 @@ pub struct Update {
 pub struct OperationSpan {
     /// The declarations before it begin here.
     pub prologue: usize,
-    /// Its first keyword.
+    /// The position of the operation's first keyword.
     pub start: usize,
     /// The end of its last token.
     pub end: usize,
@@ -304,7 +304,7 @@ pub enum Operation {
         silent: bool,
         /// The document.
         source: NamedNode,
-        /// None for the default graph.
+        /// The graph to load into; none for the default graph.
         into: Option<NamedNode>,
     },
     /// CREATE.
@@ -337,7 +337,7 @@ pub enum Operation {
 /// Triples of a template or of data, and their graph.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Quads {
-    /// None for the default graph. WITH has been applied.
+    /// The graph of the triples; none for the default graph. WITH has been applied.
     pub graph: Option<Name>,
     /// The triples.
     pub triples: Vec<TriplePattern>,
@@ -346,9 +346,9 @@ pub struct Quads {
 /// Facts that are deleted and inserted for each row of a pattern.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Modify {
-    /// It has no blank nodes.
+    /// The template of the facts to delete. It has no blank nodes.
     pub delete: Vec<Quads>,
-    /// Its blank nodes are new in each row.
+    /// The template of the facts to insert. Its blank nodes are new in each row.
     pub insert: Vec<Quads>,
     /// USING, or else WITH.
     pub using: Option<Dataset>,

@@ -5,7 +5,7 @@ use oxrdf::{Term, Variable};
 use spargebra::algebra::{self as theirs, Expression as E, Function as F, GraphPattern as P, PropertyPathExpression};
 use spargebra::term::{self as terms, GroundTerm, NamedNodePattern};
 
-/// Their functions that have a keyword and are no operators.
+/// The functions of spargebra that have a keyword and are not operators.
 const FUNCTIONS: [F; 55] = [
     F::Str,
     F::Lang,

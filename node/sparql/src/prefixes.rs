@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 pub struct PrefixUse<'t> {
     /// With their IRIs as they are written, in the order of the text.
     pub declared: Vec<(&'t str, &'t str)>,
-    /// Those that are used before any declaration.
+    /// The prefixes that are used before any declaration.
     pub undeclared: BTreeSet<&'t str>,
 }
 

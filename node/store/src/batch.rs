@@ -223,7 +223,7 @@ impl Writes {
         self.builder.rows() + self.adopted.iter().map(|layer| layer.segment().rows() as usize).sum::<usize>()
     }
 
-    /// Its new layer must be among the adopted ones.
+    /// Applies the writes to a state. Their new layer must be among the adopted ones.
     fn apply(&mut self, store: &Store, state: &mut State) -> Result<()> {
         self.clears.iter().try_for_each(|clear| state.clear(*clear))?;
         state.delete(store, &self.deletions)?;

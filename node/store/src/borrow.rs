@@ -29,9 +29,9 @@ const CACHE_BYTES: u64 = 128 << 20;
 pub struct BorrowedStore {
     /// The cluster of the view.
     pub cluster: Name,
-    /// Its ranges.
+    /// The ranges of the view.
     pub serves: Vec<Served>,
-    /// Its data. What is written to it is lost.
+    /// The data of the view. What is written to it is lost.
     pub store: Store,
     _temporary: TempDir,
     _locks: Vec<File>,

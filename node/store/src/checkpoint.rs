@@ -57,7 +57,7 @@ impl Piece {
         Ok(self.packed()?.unpack()?.into())
     }
 
-    /// Its number, if it is in a file.
+    /// Returns the number of the piece, if it is in the given file.
     fn number_in(&self, file: &Held<Pieces>) -> Option<usize> {
         match self {
             Piece::InFile(own, number) if Arc::ptr_eq(own, &file.content) => Some(*number),

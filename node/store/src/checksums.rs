@@ -264,9 +264,9 @@ pub struct Checksums {
 /// The checksums as of one index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChecksumsAt {
-    /// Of each range.
+    /// The checksum of each range.
     pub ranges: Vec<Checksum>,
-    /// Of the state of the verdicts.
+    /// The checksum of the state of the verdicts.
     pub verdicts: SetHash,
 }
 
@@ -277,7 +277,7 @@ pub enum Unavailable {
     NotApplied,
     /// A large transaction or a cleared graph is not complete yet.
     Unsettled,
-    /// It is too old. This is the oldest index with checksums.
+    /// The index is too old. The value is the oldest index with checksums.
     TooOld(LogIndex),
 }
 

@@ -35,7 +35,7 @@ pub struct CutOrder {
 pub struct DatabaseCut<F> {
     /// The database.
     pub database: DatabaseId,
-    /// Its segments.
+    /// The segments that the cut has of the database.
     pub files: Vec<F>,
     /// What the receiver must know beside them.
     pub summary: CutSummary,

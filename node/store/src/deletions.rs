@@ -136,7 +136,7 @@ impl Layer {
         end_of(in_default, self.clears.default).max(end_of(in_named, end_of_named))
     }
 
-    /// Its clears after an index, oldest first.
+    /// Returns the layer's clears after an index, oldest first.
     pub(super) fn clears_after(&self, index: LogIndex) -> Result<Vec<Clear>> {
         let Clears { default, all_named, named, .. } = &self.clears;
         let mut clears = Vec::new();
@@ -163,7 +163,7 @@ pub struct Deletions {
     default_graph: Option<u64>,
     /// The files that have tombstones for the table.
     files: SmallVec<[Arc<Tombstones>; 4]>,
-    /// Those of the table's rows, with these deletions.
+    /// The lifetimes of the table's rows, with these deletions.
     lifetimes: Lifetimes,
 }
 

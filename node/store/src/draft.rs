@@ -17,7 +17,7 @@ const LAYERS_MAX: usize = 24;
 /// Layers that are not part of the store yet. Dropping it discards them.
 pub struct Draft {
     store: Store,
-    /// Its key in the store's list of drafts.
+    /// The key of the draft in the store's list of drafts.
     number: u64,
 }
 

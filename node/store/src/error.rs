@@ -51,7 +51,7 @@ impl From<KeyError> for StorageError {
 /// Why a view's directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// It belongs to another cluster, or holds other ranges.
+    /// The directory belongs to another cluster, or holds other ranges.
     #[error(
         "{} holds another view:\n{found}This node is to hold:\n{wanted}\
          Use an empty directory for the new view: it is filled from the log", directory.display()
@@ -78,7 +78,7 @@ pub enum OpenError {
         /// The error of the operating system.
         why: io::Error,
     },
-    /// Its data cannot be read, or is damaged.
+    /// The data in the directory cannot be read, or is damaged.
     #[error("cannot open {}: {why}", directory.display())]
     Storage {
         /// The directory.

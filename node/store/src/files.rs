@@ -61,7 +61,7 @@ impl Content for Pieces {
 /// The content of a file, or of its bytes in memory.
 pub(super) struct Held<T> {
     pub content: Arc<T>,
-    /// None while it is only in memory.
+    /// The file; none while the content is only in memory.
     pub file: Option<Arc<StoredFile>>,
 }
 
@@ -199,7 +199,7 @@ impl StoredFile {
         &self.id
     }
 
-    /// Its size, and the hashes of its blocks.
+    /// Returns the size of the file, and the hashes of its blocks.
     pub fn hashes(&self) -> &FileHashes {
         &self.record.hashes
     }

@@ -72,7 +72,7 @@ impl Snapshot {
     }
 }
 
-/// Of some numbered facts, those whose terms are all in the dictionary of a segment.
+/// Returns the rows of those numbered facts whose terms are all in the dictionary of a segment.
 pub(super) fn local_rows(
     segment: &Segment,
     numbers: Vec<usize>,

@@ -18,7 +18,7 @@ pub struct Image {
 }
 
 impl Store {
-    /// Its durable state; none if that has no entry, or is of an earlier layout.
+    /// Returns the durable state of the store; none if that has no entry, or is of an earlier layout.
     pub fn saved_snapshot(&self) -> Option<Snapshot> {
         let whole = lock(&self.saved).clone();
         (!whole.has_released() && whole.progress().applied > LogIndex(0)).then(|| self.snapshot_of(whole))
@@ -41,7 +41,7 @@ impl Image {
         Outline::of(&saved.whole).encode()
     }
 
-    /// None unless the bytes are an image with so many files.
+    /// Decodes an image. Returns none unless the bytes are an image with the given number of files.
     pub fn decode(bytes: &[u8], files: usize) -> Option<Image> {
         let outline =
             Outline::decode(bytes).ok().filter(|outline| outline.kinds().nth(files) == Some(IndexFile::KIND))?;

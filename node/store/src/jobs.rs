@@ -82,7 +82,7 @@ pub struct FinishedJob {
 enum Output {
     Layers(Merged, Vec<Held<IndexFile>>),
     Indexes(Vec<Held<IndexFile>>),
-    /// None if the draft is gone.
+    /// The merged layer of a draft; none if the draft is gone.
     Draft(Option<Layer>),
     Tombstones(Held<Tombstones>),
     Released(Converted),
@@ -100,7 +100,7 @@ pub struct Pruning {
 pub enum PruneStep {
     /// This job.
     Job(Job),
-    /// It must wait for another job, or for disk space.
+    /// The pruning must wait for another job, or for disk space.
     Wait,
     /// Nothing: it is complete.
     Done,

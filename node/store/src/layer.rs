@@ -27,7 +27,7 @@ impl Layer {
         Layer { number, segment, clears: Clears::default(), lends: false }
     }
 
-    /// Its content.
+    /// Returns the content of the layer.
     pub fn segment(&self) -> &Arc<Segment> {
         &self.segment.content
     }
@@ -49,7 +49,7 @@ impl Layer {
         self.segment().rows_in(Table::Live(self.main_order()))
     }
 
-    /// Those of them whose graphs were not cleared since, as far as that is known.
+    /// Counts the facts that were live when the layer was written and whose graphs were not cleared since, as far as that is known.
     pub(super) fn uncleared_facts(&self) -> u64 {
         self.facts().saturating_sub(self.clears.facts)
     }

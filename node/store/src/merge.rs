@@ -121,7 +121,7 @@ impl Surroundings for Around<'_> {
 /// The result of a merge that has run beside applying.
 pub(super) struct Merged {
     inputs: Vec<Layer>,
-    /// It has only the new layer.
+    /// A state that has only the new layer.
     result: State,
     /// For the rows of that layer that were deleted in the inputs since.
     tombstones: Vec<Tombstone>,

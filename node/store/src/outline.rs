@@ -43,7 +43,7 @@ struct DatabaseOutline {
     /// For each file of the checkpoint, the numbers of its pieces that count.
     checkpoint: Vec<Vec<usize>>,
     counters: Vec<(TermId, bool, u64)>,
-    /// None for a range without facts.
+    /// The checksum of each range; none for a range without facts.
     checksums: Option<Vec<Option<(u64, SetHash)>>>,
 }
 
@@ -164,7 +164,7 @@ impl NextFiles<'_> {
 }
 
 impl Outline {
-    /// Of a store that has nothing in memory.
+    /// Returns the outline of a store that has nothing in memory.
     pub fn of(whole: &Whole) -> Outline {
         let state = whole.state(DatabaseId::DEFAULT);
         let checksum =

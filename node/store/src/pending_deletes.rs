@@ -37,9 +37,9 @@ pub struct LiveFact {
 /// What [`PendingDeletes::add`] has done with a fact.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum DeleteOutcome {
-    /// Its rows were added.
+    /// The rows of the fact were added.
     Added,
-    /// Its rows were listed before.
+    /// The rows of the fact were listed before.
     Repeated,
     /// One of its rows is in a small layer, so none was added.
     InSmallLayer,

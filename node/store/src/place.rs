@@ -10,7 +10,7 @@ use beam_wire::{LogIndex, Version};
 pub(super) type StoredPlace = (LogIndex, Option<LeaderId>, Option<Proposed>);
 
 impl Store {
-    /// None before the first entry with data.
+    /// Returns the place of the entry that was applied last, or none before the first entry with data.
     pub fn place(&self) -> Option<Place> {
         let whole = self.whole();
         let (applied, rules) = (whole.progress().applied, whole.progress().rules.as_ref()?);

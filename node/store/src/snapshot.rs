@@ -31,7 +31,7 @@ pub struct Snapshot {
 pub type TermScan = Box<dyn Iterator<Item = Result<(TermId, Bytes)>> + Send>;
 
 impl Store {
-    /// Its current content. Later writes do not change it.
+    /// Returns the current content of the store. Later writes do not change it.
     pub fn snapshot(&self) -> Snapshot {
         self.snapshot_of(self.whole())
     }
@@ -118,7 +118,7 @@ impl Snapshot {
         self.whole.files()
     }
 
-    /// Its segments, the largest first.
+    /// Returns the segments of the snapshot, the largest first.
     pub fn segments(&self) -> impl Iterator<Item = &Arc<Segment>> {
         self.state.layers.iter().map(Layer::segment)
     }

@@ -151,7 +151,7 @@ struct Start {
 }
 
 impl Start {
-    /// None if the layer lacks a term of the prefix.
+    /// Returns where a selection begins in a layer, or none if the layer lacks a term of the prefix.
     fn of(layer: &Layer, selection: &Selection) -> Result<Option<Start>> {
         let Some(prefix) = layer.segment().local_ids(selection.prefix())? else { return Ok(None) };
         let is_whole = selection.from[selection.prefix..].iter().all(|term| *term == TermId::DEFAULT_GRAPH);
@@ -277,7 +277,7 @@ impl Iterator for Cursor {
 
 struct TableRows {
     blocks: Blocks,
-    /// None for a table of past versions.
+    /// The deleted rows; none for a table of past versions.
     deletions: Option<Deletions>,
     wanted: Lifetimes,
     from: [u32; 4],
@@ -285,7 +285,7 @@ struct TableRows {
     hidden: Vec<[u32; 2]>,
     /// For each row of the current block; empty if all are live.
     deleted: Vec<u64>,
-    /// Its wanted rows that are not translated yet, and those that are. The next one is last in both.
+    /// The wanted rows of the current block that are not translated yet, and those that are. The next one is last in both.
     selected: Vec<usize>,
     translated: Vec<Row>,
 }

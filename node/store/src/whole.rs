@@ -32,7 +32,7 @@ pub(super) struct Whole {
     /// As of the last applied entry.
     pub catalog: Arc<Catalog>,
     pub checkpoint: Checkpoint,
-    /// Of each range, for all databases together. None after a copy, until they are computed together with the counters.
+    /// The checksum of each range, for all databases together. None after a copy, until they are computed together with the counters.
     pub checksums: Option<Arc<[Checksum]>>,
     pub notes: Notes,
 }
@@ -170,7 +170,7 @@ impl Whole {
         self.states.get(&DatabaseId::DEFAULT).is_some_and(|state| state.released.is_some())
     }
 
-    /// Its files on the disk, in the order of an [outline](super::outline).
+    /// Returns the store's files on the disk, in the order of an [outline](super::outline).
     pub fn files(&self) -> impl Iterator<Item = &Arc<StoredFile>> {
         let default = self.states.get(&DatabaseId::DEFAULT).into_iter().flat_map(|state| state.fact_files());
         let others = self.stored().filter(|(database, _)| !database.is_default());

@@ -32,7 +32,7 @@ scp topology.toml certs/ca.pem certs/ie-* 192.0.2.3:beam/
 ```";
 
 struct Machine {
-    /// They are declared first, so that they end before their folder is deleted.
+    /// The processes are declared first, so that they end before their folder is deleted.
     processes: Vec<Process>,
     home: Home,
     nodes: SocketAddr,

@@ -18,7 +18,7 @@ const PAGE: &str = include_str!("../../../docs/deploy/growing.md");
 const PLACES: [&str; 3] = ["# On the first machine", "# On the second machine", "# On the third machine"];
 
 struct Machine {
-    /// They are declared first, so that they end before their folder is deleted.
+    /// The processes are declared first, so that they end before their folder is deleted.
     processes: Vec<Process>,
     home: Home,
     nodes: SocketAddr,

@@ -257,7 +257,7 @@ fn a_port_in_use_is_named_once_with_a_remedy() {
     assert_eq!(text(&output).matches("Address already in use").count(), 1, "{}", text(&output));
 }
 
-/// It would otherwise look as if no node answered.
+/// A command for admins must say which certificate it needs. It would otherwise look as if no node answered.
 #[test]
 fn commands_for_admins_say_which_certificate_they_need() {
     let home = home();

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::Output;
 use tokio::runtime::Runtime;
 
-/// It has all roles.
+/// The victim, a node that has all roles.
 const VICTIM: &str = "ie-1";
 
 /// Three datacenters of two processes each.

@@ -10,7 +10,7 @@ use cluster::{API, BOTH, Cluster, VIEW};
 const NOT_SENT_ON: &str = "so it was not sent to another node";
 const QUARANTINED: &str = "this query is quarantined";
 
-/// It takes hours, and little memory.
+/// A pattern that takes hours, and little memory.
 const ENDLESS: &str = "?a ?b ?c FILTER EXISTS { ?d ?e ?f FILTER EXISTS { ?g ?h ?i FILTER EXISTS { ?j ?k ?l \
                        FILTER(?c + ?f + ?i + ?l < 0) } } }";
 

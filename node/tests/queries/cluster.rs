@@ -29,7 +29,7 @@ const OTHER_SHAPES: &str = ":S sh:targetSubjectsOf ex:p, foaf:name, foaf:knows ;
 pub struct Cluster {
     /// What queries read.
     pub position: Position,
-    /// Those of all nodes.
+    /// The sizes of all nodes.
     pub sizes: Sizes,
     /// An admin.
     pub client: Client,
@@ -47,7 +47,7 @@ impl Cluster {
         Cluster::with(partitions, None, Sizes::tiny())
     }
 
-    /// Its views have no memory for adjacency lists, or for anything else that they cache.
+    /// Returns a cluster whose views have no memory for adjacency lists, or for anything else that they cache.
     pub fn without_cache(partitions: usize) -> Cluster {
         Cluster::with(partitions, Some(0), Sizes::tiny().with(Size::NumberedIds, usize::MAX))
     }

@@ -35,7 +35,7 @@ const PIPELINES: &[&str] = &[
     "CONSTRUCT { ?o :linked ?s } { ?s :link ?o }",
 ];
 
-/// Their results depend on the order in which rows are taken.
+/// Queries whose results depend on the order in which rows are taken.
 const ORDER_DEPENDENT: &[&str] = &[
     "SELECT (SUM(?x) AS ?sum) (AVG(?x) AS ?mean) { ?s :float ?x }",
     "SELECT ?o (SUM(?x) AS ?sum) { ?s :float ?x ; :link ?o } GROUP BY ?o",

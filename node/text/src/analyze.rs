@@ -11,7 +11,7 @@ use icu_properties::props::{GeneralCategory, GeneralCategoryGroup};
 use unicode_normalization::char::{canonical_combining_class, decompose_canonical};
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfkc_quick};
 
-/// It changes whenever a text may get other tokens. An index of another version is built again.
+/// The version of the analysis, which changes whenever a text may get other tokens. An index of another version is built again.
 pub const ANALYSIS_VERSION: u32 = 1;
 
 /// A longer word is cut off, and ends with [`CUT`]. That bounds the work of a wildcard.
@@ -194,7 +194,7 @@ pub fn push_stem(out: &mut String, word: &str, language: Language) {
     }
 }
 
-/// None if a language tag has no stemmer.
+/// Returns the language of a language tag, or none if the tag has no stemmer.
 pub fn language(tag: &str) -> Option<Language> {
     let primary = tag.split('-').next().filter(|primary| !primary.is_empty())?;
     let algorithm = Algorithm::from_name(if matches!(primary, "nb" | "nn") { "no" } else { primary }).ok()?;

@@ -65,7 +65,7 @@ struct Stored {
 }
 
 impl IndexBuilder {
-    /// It has no texts yet.
+    /// Returns a builder that has no texts yet.
     pub fn new(analyzer: Analyzer) -> IndexBuilder {
         let (keys, languages, tags, tokens, occurrences) = Default::default();
         IndexBuilder { analyzer, keys, languages, tags, tokens, occurrences }
@@ -141,7 +141,7 @@ fn from_differences(numbers: &mut [u32]) {
 }
 
 impl InvertedIndex {
-    /// None if the bytes are not those of an index.
+    /// Decodes an index, or returns none if the bytes are not those of an index.
     pub fn decode(bytes: &[u8]) -> Option<InvertedIndex> {
         InvertedIndex::of(codec::decode(&zstd::decode_all(bytes).ok()?).ok()?)
     }
@@ -181,7 +181,7 @@ impl InvertedIndex {
         &self.keys
     }
 
-    /// Its memory.
+    /// Returns the size of the index in memory.
     pub fn bytes(&self) -> usize {
         let lists = [&self.keys, &self.languages, &self.lengths, &self.postings, &self.by_stem];
         let numbers: usize = lists.iter().map(|list| list.capacity()).sum();
@@ -259,7 +259,7 @@ impl InvertedIndex {
         found
     }
 
-    /// It skips all tokens with a prefix that the automaton has rejected.
+    /// Finds the tokens that an automaton accepts. It skips all tokens with a prefix that the automaton has rejected.
     fn near(&self, automaton: &levenshtein_automata::DFA) -> Vec<usize> {
         let mut found = Vec::new();
         let mut next = 0;

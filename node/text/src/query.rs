@@ -126,7 +126,7 @@ impl Query {
         matching.fold(0, |set, (i, _)| set | 1 << i)
     }
 
-    /// Those of the `matching` words that begin a phrase, or follow one of the words that were found at the previous token.
+    /// Returns the `matching` words that begin a phrase, or follow one of the words that were found at the previous token.
     #[inline]
     pub(crate) fn continue_phrases(&self, previous: u128, matching: u128) -> u128 {
         (previous << 1 | self.starts) & matching
@@ -164,7 +164,7 @@ impl Query {
         Weights { of_words: self.words.iter().enumerate().map(weight).collect(), per_token }
     }
 
-    /// None if the text does not match.
+    /// Returns the score of a text, or none if the text does not match.
     pub fn score(&self, profile: &Profile, weights: &Weights) -> Option<f32> {
         self.score_of(&self.root, profile, weights, false)
     }
@@ -223,7 +223,7 @@ impl Profile {
         }
     }
 
-    /// Its memory.
+    /// Returns the size of the profile in memory.
     pub fn bytes(&self) -> usize {
         size_of::<Profile>() + size_of_val(&*self.frequencies)
     }

@@ -38,7 +38,7 @@ impl FactCounts {
         }
     }
 
-    /// Its memory.
+    /// Returns the size of the counts in memory.
     pub fn bytes(&self) -> usize {
         size_of_val(&*self.of_texts)
     }
@@ -48,7 +48,7 @@ impl FactCounts {
 pub struct Ranking<'a> {
     /// The search.
     pub query: &'a Query,
-    /// Its weights among all facts, also those of other indexes.
+    /// The weights of the search among all facts, also those of other indexes.
     pub weights: &'a Weights,
     /// See [`has_language`].
     pub language: Option<&'a str>,
@@ -63,7 +63,7 @@ struct Best {
 }
 
 impl Best {
-    /// Of equal scores, the earlier text wins.
+    /// Returns whether a text would be among the best. With equal scores, the earlier text wins.
     #[inline]
     fn would_take(&self, score: f32, text: u32) -> bool {
         self.heap.len() < self.limit || self.heap.peek().is_some_and(|worst| (Reverse(score.to_bits()), text) < *worst)

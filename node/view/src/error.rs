@@ -14,10 +14,10 @@ use std::sync::Arc;
 /// Why a view does not start, or stops.
 #[derive(Debug, thiserror::Error)]
 pub enum ViewError {
-    /// Its directory cannot be used.
+    /// The view's directory cannot be used.
     #[error(transparent)]
     Open(#[from] OpenError),
-    /// It cannot apply what it reads, or its disk failed.
+    /// The view cannot apply what it reads, or its disk failed.
     #[error(transparent)]
     Apply(#[from] ApplyError),
     /// Applying has failed, and the cause may be in the entries.

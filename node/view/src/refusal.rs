@@ -20,10 +20,10 @@ pub enum Refusal {
     /// The view was closed during the call.
     #[error("this view is stopping or being rebuilt: ask another replica")]
     Closed,
-    /// Its data is damaged, or its disk failed.
+    /// The view's data is damaged, or its disk failed.
     #[error("{0}")]
     Failed(Arc<ViewError>),
-    /// Its data is damaged, and the call is one that only this view can answer.
+    /// The view's data is damaged, and the call is one that only this view can answer.
     #[error("{0}. The view is not rebuilt yet")]
     NotRebuilt(Arc<ViewError>),
     /// The view keeps intact data that the log does not continue.
@@ -86,7 +86,7 @@ pub enum Refusal {
     /// The caller would copy only the database `default`.
     #[error("this cluster has several databases, and your version of beam would copy only one: use a newer beam")]
     SeveralDatabases,
-    /// It does not hold all of the range.
+    /// The view does not hold all of the range.
     #[error("this view does not hold all of {range} of the {space} space: it holds {}", listed(.held))]
     RangeNotHeld {
         /// The space.
@@ -96,7 +96,7 @@ pub enum Refusal {
         /// The ranges of that space that the view holds.
         held: Vec<Range>,
     },
-    /// It does not hold the range of a term.
+    /// The view does not hold the range of a term.
     #[error("this view does not hold the term {0}")]
     TermNotHeld(TermId),
     /// Facts were requested from the term space.
@@ -132,16 +132,16 @@ pub enum Refusal {
     /// The view has not written a verdict checkpoint yet.
     #[error("this view has no verdict checkpoint yet")]
     NoCheckpoint,
-    /// Its files are not, or not yet, in the layout that the caller needs.
+    /// The view's files are not, or not yet, in the layout that the caller needs.
     #[error("this view's files are not in layout {layout}: copy its rows instead")]
     NoImage {
         /// The caller's layout.
         layout: u16,
     },
-    /// It is converting an earlier layout, or has no room for a cut.
+    /// The view is converting an earlier layout, or has no room for a cut.
     #[error("this view cannot cut its files now: copy its rows instead")]
     NoCut,
-    /// It has no such file, or the file has no such block.
+    /// The view has no such file, or the file has no such block.
     #[error("this view does not have that block: ask for its image again")]
     NoBlock,
     /// The query of a cursor has been dropped.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 /// A view that does not run. It reads the database `default`, until another one is selected.
 pub struct StoppedView {
-    /// Its directory.
+    /// The directory of the view.
     pub directory: PathBuf,
     /// The newest version that it holds.
     pub newest: Version,

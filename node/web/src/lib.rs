@@ -33,7 +33,7 @@ const DOCUMENTS: &str = "text/turtle, application/n-triples, application/trig;q=
 /// Why a request has no answer.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum WebError {
-    /// It was not sent. The message says how to allow it.
+    /// The request was not sent. The message says how to allow it.
     #[error("{0}")]
     Refused(String),
     /// The request or its response is wrong.
@@ -58,7 +58,7 @@ pub enum WebError {
 /// A query for a SPARQL endpoint.
 #[derive(Clone, Copy)]
 pub struct Query<'a> {
-    /// Its text.
+    /// The text of the query.
     pub text: &'a str,
     /// How the text travels.
     pub method: Method,
@@ -245,7 +245,7 @@ impl Response {
         self.0.content_length()
     }
 
-    /// Its Content-Type without parameters, or an empty string.
+    /// Returns the Content-Type of the response without parameters, or an empty string.
     pub fn media_type(&self) -> String {
         self.content_type().map(|own| own.essence_str().to_owned()).unwrap_or_default()
     }

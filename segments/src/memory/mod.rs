@@ -22,7 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
 /// Memory is nearly full if less than this fraction of it is free.
 const FREE_ONE_IN: u64 = 16;
-/// Of so many pages that are read while memory is nearly full, one is kept.
+/// One in so many pages that are read while memory is nearly full is kept.
 const KEPT_ONE_IN: u64 = 8;
 /// Nothing is kept that takes more than this fraction of the limit.
 const LARGEST_ONE_IN: u64 = 4;

@@ -14,7 +14,7 @@ const SHELF_SLOTS: usize = 256;
 /// `P` shares its content with its clones.
 pub(crate) struct Slots<P> {
     pages: usize,
-    /// It is made when the first page is kept.
+    /// The table, which is made when the first page is kept.
     table: OnceLock<Arc<Table<P>>>,
 }
 
@@ -30,7 +30,7 @@ struct State {
     hand: usize,
 }
 
-/// None for a shelf without pages.
+/// The shelves of a table; none for a shelf without pages.
 type Shelves<P> = Vec<Option<Shelf<P>>>;
 type Shelf<P> = Arc<[OnceLock<CachedPage<P>>]>;
 

@@ -35,7 +35,7 @@ pub struct Placement {
     pub is_subject: bool,
     /// The cut has the facts with the term as their object, in the order by object.
     pub is_object: bool,
-    /// None unless the cut stores the term for all facts that have it, also for those of other cuts.
+    /// When the cut pins the term; none unless the cut stores the term for all facts that have it, also for those of other cuts.
     pub stored: Option<Pinning>,
 }
 

@@ -25,7 +25,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    /// It follows all rows, because merged ids are below 2³¹.
+    /// A row that follows all others, because merged ids are below 2³¹.
     const END: Row = Row { key: LocalKey::MAX, inserted: 0, deleted: 0 };
 }
 

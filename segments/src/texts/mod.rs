@@ -77,7 +77,7 @@ impl TextIndex {
         pages
     }
 
-    /// None for a zstd page.
+    /// Returns the symbols of a page, or none for a zstd page.
     fn symbols_of(&self, page: usize) -> Option<&Symbols> {
         let next = self.symbols.partition_point(|symbols| symbols.pages.end <= page);
         self.symbols.get(next).filter(|symbols| symbols.pages.contains(&page))

@@ -31,7 +31,7 @@ impl Process {
         Ok(Process { child, command: format!("{command:?}"), stderr })
     }
 
-    /// Its id in the operating system.
+    /// Returns the id of the process in the operating system.
     pub fn id(&self) -> u32 {
         self.child.id()
     }
@@ -42,7 +42,7 @@ impl Process {
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// None while it runs.
+    /// Returns the exit status, or none while the process runs.
     pub fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().expect("it is a child of this process")
     }
@@ -76,7 +76,7 @@ impl Process {
     }
 }
 
-/// Its command and its output.
+/// Shows the command and the output of the process.
 impl fmt::Display for Process {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}\n{}", self.command, self.output())

@@ -95,7 +95,7 @@ async fn views_are_gone(world: SimWorld) -> Result<()> {
     Ok(())
 }
 
-/// It is ejected while it stands in for the local views. Its probes take a round trip longer than their answers.
+/// The view is ejected while it stands in for the local views. Its probes take a round trip longer than their answers.
 #[test]
 fn an_ejected_view_of_another_datacenter_is_readmitted() {
     with_large_stack(|| SimWorld::run(12, a_far_view_returns));

@@ -17,7 +17,7 @@ const PATIENCE: Duration = Duration::from_secs(300);
 const SUBJECTS: usize = 80;
 /// 20 MB, which is more than a connection holds.
 const PAIRS: &str = "SELECT * { ?a <urn:says> ?x . ?b <urn:says> ?y }";
-/// It would take hours.
+/// A query that would take hours.
 const ENDLESS: &str = "SELECT ?x { ?a <urn:says> ?x . ?b ?c ?d . ?e ?f ?g . ?h ?i ?j . ?k ?l ?m }";
 
 #[test]

@@ -60,7 +60,7 @@ fn replacing_a_small_graph_conflicts_only_with_its_readers() {
     });
 }
 
-/// They are more than the attempts of each, so some end as clears.
+/// There are more replacements than each has attempts, so some end as clears.
 #[test]
 fn each_of_many_replacements_at_once_leaves_only_its_own_facts() {
     with_large_stack(|| {

@@ -36,7 +36,7 @@ pub fn replace(path: &Path, content: &[u8], mode: u32, writers: Writers) -> io::
 #[derive(Debug)]
 pub struct Draft {
     file: File,
-    /// None once it has replaced its target.
+    /// The path of the draft; none once it has replaced its target.
     path: Option<PathBuf>,
     target: PathBuf,
 }

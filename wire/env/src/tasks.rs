@@ -28,7 +28,7 @@ pub struct Tasks {
 pub struct TaskExit {
     /// The name of the task.
     pub name: String,
-    /// Its error or panic, or that it returned.
+    /// The error or panic of the task, or that it returned.
     pub why: String,
 }
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, timeout_at};
 
 #[derive(Clone, Copy)]
 pub(crate) enum Limit {
-    /// It counts from the first poll.
+    /// A duration that counts from the first poll.
     After(Duration),
     At(Instant),
 }

@@ -42,7 +42,7 @@ pub enum Code {
     QueryTooLarge = 15,
     /// A conflict: another transaction has written data that this one had read.
     Conflict = 16,
-    /// It is unknown whether the transaction was committed.
+    /// The transaction may or may not have been committed.
     OutcomeUnknown = 17,
     /// The transaction is invalid: every view rejected it.
     Rejected = 18,

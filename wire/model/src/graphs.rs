@@ -59,7 +59,7 @@ impl Graphs {
         self.listed().is_none_or(|graphs| graphs.len() > 1)
     }
 
-    /// None for all graphs.
+    /// Returns the listed graphs, or none for all graphs.
     pub fn listed(&self) -> Option<&[TermId]> {
         if let Graphs::Only(graphs) = self { Some(graphs) } else { None }
     }

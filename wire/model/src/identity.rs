@@ -18,7 +18,7 @@ pub enum Identity {
         datacenter: Name,
         /// The node.
         node: Name,
-        /// Its roles; not empty, in ascending order.
+        /// The roles of the node; not empty, in ascending order.
         roles: Vec<Role>,
     },
     /// `spiffe://<cluster>/client/<name>/role/<reader|writer|admin>`
@@ -27,7 +27,7 @@ pub enum Identity {
         cluster: Name,
         /// The name of the client.
         name: Name,
-        /// Its role.
+        /// The role of the client.
         role: ClientRole,
     },
 }

@@ -160,7 +160,7 @@ impl Inference {
     /// All levels. If the settings have several, the highest counts.
     pub const ALL: [Inference; 3] = [Inference::None, Inference::Rdfs, Inference::Owl];
 
-    /// Its name on the command line and in the settings.
+    /// Returns the name of the level of inference on the command line and in the settings.
     pub fn name(self) -> &'static str {
         match self {
             Inference::None => "none",
@@ -195,7 +195,7 @@ impl Ruleset {
     /// All of them, each with the rules of those before it.
     pub const ALL: &[Ruleset] = &[Ruleset::None, Ruleset::Rdfs, Ruleset::RdfsPlus, Ruleset::Owl];
 
-    /// Its name on the command line and in the settings.
+    /// Returns the name of the ruleset on the command line and in the settings.
     pub fn name(self) -> &'static str {
         if self == Ruleset::RdfsPlus { "rdfs-plus" } else { self.level().name() }
     }
@@ -232,7 +232,7 @@ pub enum LanguageTags {
 }
 
 impl LanguageTags {
-    /// Its name on the command line and in the settings.
+    /// Returns the name of this choice on the command line and in the settings.
     pub fn name(self) -> &'static str {
         match self {
             LanguageTags::Lower => "lower",
@@ -263,7 +263,7 @@ impl Isolation {
     /// All levels, the strongest first. If the settings have several, that one counts.
     pub const ALL: [Isolation; 3] = [Isolation::Serializable, Isolation::Snapshot, Isolation::ReadCommitted];
 
-    /// Its name on the command line and in the settings.
+    /// Returns the name of the isolation level on the command line and in the settings.
     pub fn name(self) -> &'static str {
         match self {
             Isolation::Serializable => "serializable",
@@ -349,7 +349,7 @@ impl Analyzer {
     /// All analyzers. If the settings give a predicate several, the first counts.
     pub const ALL: [Analyzer; 3] = [Analyzer::Words, Analyzer::Stemmed, Analyzer::Keyword];
 
-    /// Its name on the command line.
+    /// Returns the name of the analyser on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Analyzer::Words => "words",
@@ -369,7 +369,7 @@ impl Analyzer {
 pub struct TextIndex {
     /// The predicate whose literals it has.
     pub predicate: TermId,
-    /// Its analyzer.
+    /// The analyser of the index.
     pub analyzer: Analyzer,
 }
 
@@ -447,13 +447,13 @@ impl IndexDefinition {
 /// Why a prefix cannot be stored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PrefixError {
-    /// Its name is not a `PN_PREFIX` of SPARQL, or is too long.
+    /// The name of the prefix is not a `PN_PREFIX` of SPARQL, or is too long.
     #[error(
         "{0:?} cannot name a prefix: begin with a letter, go on with letters, digits, `_`, `-` or inner dots, leave out the colon, \
          and use at most {NAME_BYTES_MAX} bytes"
     )]
     Name(String),
-    /// Its namespace is not an absolute IRI, or is too long.
+    /// The namespace of the prefix is not an absolute IRI, or is too long.
     #[error(
         "{0:?} cannot be a namespace: use an absolute IRI of at most {NAMESPACE_BYTES_MAX} bytes, without `<` and `>`"
     )]

@@ -49,7 +49,7 @@ pub struct ValidationResult {
     pub component: Term,
     /// `sh:Violation`, unless the shape has another severity.
     pub severity: Term,
-    /// Its `sh:detail`: the first reasons why the value does not conform to a nested shape.
+    /// The result's `sh:detail`: the first reasons why the value does not conform to a nested shape.
     pub details: Vec<ValidationResult>,
 }
 
@@ -86,7 +86,7 @@ impl ValidationReport {
         skipped.map(|[.., reason]| text(reason).to_owned()).collect()
     }
 
-    /// Its results.
+    /// Returns the results of the report.
     pub fn results(&self) -> Vec<ValidationResult> {
         let objects = Objects::from_iter(self.triples.iter().rev().map(|[s, p, o]| ((s, local_name(p)), o)));
         let with = |name| self.triples.iter().filter(move |[_, predicate, _]| local_name(predicate) == name);

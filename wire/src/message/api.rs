@@ -84,7 +84,7 @@ call!(ApiRead -> QueryReply);
 /// All triples of a graph of any size, in no particular order. The replies are those of a CONSTRUCT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiGraph {
-    /// None for the default graph.
+    /// The graph to read; none for the default graph.
     pub graph: Option<Term>,
     /// The version to read.
     pub position: Position,
@@ -122,7 +122,7 @@ pub struct FactChange {
     pub inserted: bool,
     /// Subject, predicate and object.
     pub fact: [Term; 3],
-    /// None for the default graph.
+    /// The graph of the fact; none for the default graph.
     pub graph: Option<Term>,
 }
 
@@ -220,7 +220,7 @@ pub struct ApiUpdateCounted {
 pub struct CountedOutcome {
     /// The outcome.
     pub outcome: Outcome,
-    /// None if it is unknown: an earlier request had committed the update, or a cleared graph took too long to count.
+    /// The effect of the update; none if it is unknown: an earlier request had committed the update, or a cleared graph took too long to count.
     pub effect: Option<Effect>,
 }
 
@@ -252,7 +252,7 @@ pub struct ApiTransact {
 pub struct TransactReply {
     /// The version that ends with the transaction.
     pub version: Version,
-    /// None for a blind write without `wait`: it is committed as soon as it is appended.
+    /// The verdict; none for a blind write without `wait`, which is committed as soon as it is appended.
     pub verdict: Option<Verdict>,
 }
 
@@ -267,7 +267,7 @@ pub struct ApiStatus;
 pub struct ApiStatusReply {
     /// The node that answers.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the node that answers.
     pub datacenter: Name,
     /// The newest version that the views of its datacenter can serve, if known.
     pub recent: Option<Version>,
@@ -286,9 +286,9 @@ pub struct ApiStatusReply {
 pub struct NodeStatus<T> {
     /// The node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the node.
     pub datacenter: Name,
-    /// Its reply, or the error of the request.
+    /// The reply of the node, or the error of the request.
     pub status: Result<T, String>,
 }
 

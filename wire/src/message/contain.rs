@@ -65,7 +65,7 @@ pub struct ApiRetry {
 pub struct ApiRetryReply {
     /// For each node that was named, in order.
     pub nodes: Vec<Involvement>,
-    /// They are all in one datacenter, which has further nodes, and none of its nodes responds.
+    /// Whether the named nodes are all in one datacenter, which has further nodes, and none of its nodes responds.
     pub is_datacenter_lost: bool,
 }
 
@@ -102,7 +102,7 @@ pub struct ApiProgress;
 /// Why a request has no answer yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiProgressReply {
-    /// It is being evaluated, and the views that it needs respond. If not, it waits for the log, for a view or for its turn.
+    /// Whether the request is being evaluated, and the views that it needs respond. If not, it waits for the log, for a view or for its turn.
     pub is_evaluating: bool,
 }
 
@@ -147,7 +147,7 @@ call!(NodeSuspects -> NodeSuspects);
 /// A query that was running when a node ended or hung. With two incidents it is quarantined: nodes refuse it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suspect {
-    /// Its text.
+    /// The text of the query.
     pub query: QueryText,
     /// The incidents that count, oldest first.
     pub incidents: Vec<Incident>,

@@ -134,7 +134,7 @@ pub fn takes_database(kind: Kind) -> bool {
 pub struct InDatabase<C> {
     /// The request.
     pub request: C,
-    /// None if the request has no such option.
+    /// The database; none if the request has no such option.
     #[serde(skip)]
     pub database: Option<DatabaseKey>,
 }

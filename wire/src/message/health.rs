@@ -29,17 +29,17 @@ pub struct ApiHealthReply {
 /// How a node is out of step with the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Pace {
-    /// It advances, and still lacks entries.
+    /// The node advances, and still lacks entries.
     Behind {
         /// How many.
         entries: u64,
     },
-    /// It has not advanced, or the leader has no connection to it.
+    /// The node has not advanced, or the leader has no connection to it.
     Stalled {
         /// How many entries it lacks.
         entries: u64,
     },
-    /// It has applied entries that the log does not have.
+    /// The node has applied entries that the log does not have.
     Ahead,
 }
 

@@ -80,7 +80,7 @@ pub impl Subset {
     }
 }
 
-/// It is a literal, so no user can give it as the name of a graph.
+/// Returns the term that stands for every graph. It is a literal, so no user can give it as the name of a graph.
 fn every_graph() -> Term {
     Term::string("*")
 }
@@ -117,7 +117,7 @@ pub struct TransactionRecord {
     pub version: Version,
     /// When it was appended. Without a writer, that is exact to a second. None before command format 3.
     pub time: Option<Timestamp>,
-    /// None before command format 3, and after the log has truncated the entry.
+    /// The writer of the transaction; none before command format 3, and after the log has truncated the entry.
     pub writer: Option<Writer>,
     /// How many facts of the subset it has inserted.
     pub inserted: u64,
@@ -164,12 +164,12 @@ pub struct Revert {
 /// and graph.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OnConflict {
-    /// It changes nothing.
+    /// The revert changes nothing.
     #[default]
     Refuse,
-    /// It leaves those values as they are, and undoes the rest.
+    /// The revert leaves the conflicting values as they are, and undoes the rest.
     Skip,
-    /// It undoes everything. Old values then stand beside the later ones.
+    /// The revert undoes everything. Old values then stand beside the later ones.
     Force,
 }
 

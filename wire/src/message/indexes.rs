@@ -15,7 +15,7 @@ pub struct ViewAllIndexes {
     pub at: Version,
     /// All definitions.
     pub indexes: Vec<IndexDefinition>,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: IndexOptions,
 }

@@ -42,7 +42,7 @@ pub struct ApiHistoryRows {
     pub history: ApiHistory,
     /// The loads that get no row, because an earlier page has listed them.
     pub listed: Vec<LoadId>,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: HistoryOptions,
 }
@@ -79,14 +79,14 @@ impl From<HistoryRows> for History {
 pub struct HistoryRow {
     /// For a load, it has the version, time and writer of its newest transaction, and the counts of all.
     pub record: TransactionRecord,
-    /// None for a transaction that belongs to no load.
+    /// The load; none for a transaction that belongs to no load.
     pub load: Option<LoadRecord>,
 }
 
 /// What the history knows of a load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoadRecord {
-    /// Its name.
+    /// The name of the load.
     pub id: LoadId,
     /// The version of its first transaction.
     pub first: Version,
@@ -142,7 +142,7 @@ pub struct ApiFindLoad {
 pub struct LoadSpan {
     /// The version before its first transaction.
     pub after: Version,
-    /// Its last transaction so far.
+    /// The version of the load's last transaction so far.
     pub until: Version,
 }
 

@@ -18,7 +18,7 @@ pub const BOUNDS_US: [u64; 21] = [
 pub struct Histogram {
     /// How many were at most each of [`BOUNDS_US`] and above the previous one; then how many were longer.
     pub buckets: [u64; 22],
-    /// Their sum.
+    /// The sum of the durations.
     pub sum_us: u64,
 }
 
@@ -38,7 +38,7 @@ pub struct NodeMetrics;
 /// The metrics of a node. Counters start at 0 with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeMetricsReply {
-    /// Its release.
+    /// The release that the node runs.
     pub software: String,
     /// The names of its roles.
     pub roles: Vec<String>,
@@ -54,22 +54,22 @@ pub struct NodeMetricsReply {
     pub round_trips: Vec<(Name, Duration)>,
     /// The calls that it has served for clients.
     pub calls: Vec<CallMetrics>,
-    /// Its log, if it has one.
+    /// The status of the node's log, if it has one.
     pub log: Option<LogStatusReply>,
-    /// Its views, if it has that role.
+    /// The views of the node, if it has that role.
     pub views: Option<ViewInstancesReply>,
-    /// Its load as an api node, without that of views.
+    /// The node's load as an api node, without that of views.
     pub api: Option<ApiLoadReply>,
 }
 
 /// The calls of one kind that have ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallMetrics {
-    /// Their name, such as `query`.
+    /// The name of the calls, such as `query`.
     pub call: String,
     /// How many ended `ok`, `cancelled`, or with each error code.
     pub outcomes: Vec<(String, u64)>,
-    /// Of those that ended `ok`.
+    /// The durations of the calls that ended `ok`.
     pub durations: Histogram,
 }
 

@@ -57,7 +57,7 @@ pub struct NodeKinds;
 /// The calls that a release knows, whether or not the node has the roles that serve them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeKindsReply {
-    /// Their numbers.
+    /// The numbers of the calls.
     pub kinds: Vec<u16>,
 }
 

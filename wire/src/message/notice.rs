@@ -25,7 +25,7 @@ pub struct UnusableGeometries {
 pub struct Noticed<R> {
     /// The reply.
     pub reply: R,
-    /// None if the request has dropped nothing, or has not asked.
+    /// The notice; none if the request has dropped nothing, or has not asked.
     pub notice: Option<UnusableGeometries>,
 }
 

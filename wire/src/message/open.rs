@@ -119,7 +119,7 @@ pub fn not_open() -> CallError {
 pub struct ApiBegin {
     /// The user for whom the client acts. Only this user can use the transaction.
     pub user: Option<Name>,
-    /// Its options.
+    /// The options of the transaction.
     #[serde(skip)]
     pub options: BeginOptions,
 }
@@ -203,7 +203,7 @@ pub struct ApiCommit {
     pub transaction: Opened,
     /// Whether the user may write now. If not, a transaction with changes is refused, and nothing is appended to the log.
     pub may_write: bool,
-    /// Its options.
+    /// The options of the commit.
     #[serde(skip)]
     pub options: CommitOptions,
 }
@@ -236,7 +236,7 @@ pub struct OpenRecord {
     pub client: Name,
     /// The user for whom that client acts.
     pub user: Option<Name>,
-    /// Its database.
+    /// The database of the transaction.
     pub database: DatabaseName,
     /// The time since its beginning.
     pub time: Duration,

@@ -43,9 +43,9 @@ pub enum Purpose {
 pub struct ApiQueryWith {
     /// The query.
     pub query: ApiQuery,
-    /// Its scope.
+    /// The scope of the query.
     pub scope: Scope,
-    /// Its options.
+    /// The options of the query.
     pub options: RequestOptions,
     /// The replies include the read set, as those of [`ApiRead`](super::api::ApiRead) do.
     pub in_transaction: bool,
@@ -71,9 +71,9 @@ pub struct ApiUpdateWith {
     pub update: ApiUpdate,
     /// Whether to count the facts that it changes.
     pub counted: bool,
-    /// Its scope.
+    /// The scope of the update.
     pub scope: Scope,
-    /// Its options.
+    /// The options of the update.
     pub options: RequestOptions,
     /// What must be unchanged for it to be committed.
     pub condition: Option<Condition>,

@@ -29,11 +29,11 @@ pub struct ViewQuery {
 /// What is returned for a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Wanted {
-    /// Its result.
+    /// The result of the query.
     Result,
-    /// Its plan with estimates. It is not run.
+    /// The plan of the query, with estimates. The query is not run.
     Plan,
-    /// Its plan with measurements. The result is discarded.
+    /// The plan of the query, with measurements. The result is discarded.
     Analysis,
 }
 
@@ -92,7 +92,7 @@ pub struct Piece {
     /// The graphs that are merged into its default graph. For a view that knows [`ViewQueryWith`](super::options::ViewQueryWith), the
     /// id of [`UNION_GRAPH`](crate::settings::UNION_GRAPH) stands for all named graphs but that of the settings.
     pub default_graphs: Vec<TermId>,
-    /// Its named graphs; none for all.
+    /// The named graphs of the piece; none for all.
     pub named_graphs: Option<Vec<TermId>>,
     /// Only subjects whose ids begin with eight bytes, big-endian, from the first number on and below the second.
     pub share: [u64; 2],
@@ -130,7 +130,7 @@ call!(ViewPiece -> PieceRows);
 pub struct ViewTraverse {
     /// The version to read.
     pub at: Version,
-    /// Of the subject and the object space. The first nodes are at these points.
+    /// The range of the subject and the object space. The first nodes are at these points.
     pub range: Range,
     /// What is followed.
     pub traversal: Traversal,
@@ -154,9 +154,9 @@ pub struct Transition {
     pub from: u32,
     /// The state that it leads to; none if the neighbours are only read.
     pub to: Option<u32>,
-    /// Of the facts; none if it stays at its node.
+    /// The predicate of the facts; none if the transition stays at its node.
     pub predicate: Option<TermId>,
-    /// It leads from objects to subjects.
+    /// Whether the transition leads from objects to subjects.
     pub inverse: bool,
     /// Without this neighbour, a node takes no transition from this state.
     pub required: Option<TermId>,
@@ -200,7 +200,7 @@ call!(ViewScan -> LookupChunk);
 pub struct ViewEstimate {
     /// Statistics may be of any version of this epoch.
     pub at: Version,
-    /// Of the subject space.
+    /// The range of the subject space.
     pub range: Range,
     /// A subject is a predicate here, and stands for all subjects that have it. Only a pattern without terms may name a graph, which
     /// older views ignore.
@@ -251,14 +251,14 @@ pub struct Operator {
     pub rows: u64,
     /// Including that of its inputs.
     pub time: Duration,
-    /// Its own calls.
+    /// The operator's own calls.
     pub traffic: Vec<Traffic>,
 }
 
 /// The calls to one view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
-    /// Its node.
+    /// The node of the view.
     pub view: Name,
     /// Where that is.
     pub datacenter: Name,

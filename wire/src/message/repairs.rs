@@ -103,9 +103,9 @@ pub enum Action {
 /// What has become of an action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Outcome {
-    /// It has begun.
+    /// The action has begun.
     Begun,
-    /// It was needed too often, and waits for an operator.
+    /// The action was needed too often, and waits for an operator.
     GivenUp,
 }
 
@@ -115,10 +115,10 @@ pub enum Withheld {
     /// An operator has paused all of them.
     #[error("automatic repairs are paused until {0}")]
     Paused(Timestamp),
-    /// It has reached its limit of repeats just now.
+    /// The action has reached its limit of repeats just now.
     #[error("it was needed too often: find the cause, and run `beam repairs resume`")]
     TooOften,
-    /// It had reached that limit before.
+    /// The action had reached its limit of repeats before.
     #[error("it was needed too often, and waits for `beam repairs resume`")]
     GivenUp,
 }

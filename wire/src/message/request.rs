@@ -189,7 +189,7 @@ options! {
 pub struct VersionRequest {
     /// The position.
     pub position: Position,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: VersionOptions,
 }
@@ -208,7 +208,7 @@ options! {
 pub struct TailRequest {
     /// The question.
     pub tail: LogTail,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: TailOptions,
 }
@@ -226,7 +226,7 @@ pub struct ApiEvaluate {
     pub body: QueryBody,
     /// The version to read.
     pub position: Position,
-    /// Its options.
+    /// The options of the query.
     #[serde(skip)]
     pub options: QueryOptions,
 }
@@ -240,7 +240,7 @@ pub struct ApiPlan {
     pub position: Position,
     /// Whether to run and measure the query.
     pub analyze: bool,
-    /// Its options.
+    /// The options of the query.
     #[serde(skip)]
     pub options: QueryOptions,
 }
@@ -256,7 +256,7 @@ pub struct ViewEvaluate {
     pub wanted: Wanted,
     /// Every replica must return the same rows in the same order.
     pub repeatable: bool,
-    /// Its options.
+    /// The options of the query.
     #[serde(skip)]
     pub options: QueryOptions,
 }
@@ -313,7 +313,7 @@ pub struct ApiModify {
     pub sparql: String,
     /// The idempotency key: however often the call is sent, the update is committed at most once.
     pub id: TransactionId,
-    /// Its options.
+    /// The options of the update.
     #[serde(skip)]
     pub options: UpdateOptions,
 }
@@ -364,7 +364,7 @@ pub struct TransactRequest {
     pub command: Bytes,
     /// Whether to wait for the verdict even if it is known in advance.
     pub wait: bool,
-    /// Its options.
+    /// The options of the transaction.
     #[serde(skip)]
     pub options: TransactOptions,
 }
@@ -382,7 +382,7 @@ options! {
 pub struct DifferenceRequest {
     /// The versions and the facts.
     pub difference: ApiDifference,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: ChangesOptions,
 }
@@ -392,7 +392,7 @@ options! {
     pub struct RevertOptions {
         /// Undoes only the changes that the transactions of this load have made.
         1 required load: Option<LoadId>,
-        /// Its user may change shapes, if the client may.
+        /// Whether the user of the revert may change shapes, if the client may.
         2 ignorable is_user_admin: bool,
     }
 }
@@ -400,7 +400,7 @@ options! {
 options! {
     /// The options of an open transaction.
     pub struct BeginOptions {
-        /// None for the setting of the database. A node that does not know it makes the transaction serializable.
+        /// The isolation level; none for the setting of the database. A node that does not know this option makes the transaction serializable.
         1 ignorable isolation: Option<Isolation>,
     }
 }
@@ -420,7 +420,7 @@ options! {
 pub struct RevertRequest {
     /// What to undo.
     pub revert: ApiRevert,
-    /// Its options.
+    /// The options of the revert.
     #[serde(skip)]
     pub options: RevertOptions,
 }
@@ -430,7 +430,7 @@ options! {
     pub struct WatchOptions {
         /// Only those of these graphs; none for all.
         1 required graphs: Option<GraphSet>,
-        /// None of the graphs of settings and shapes.
+        /// Leaves out the changes in the graphs of settings and shapes.
         2 required only_data: bool,
         /// The first change set, which is sent even if it is empty.
         3 required catch_up: Option<CatchUp>,
@@ -453,7 +453,7 @@ pub enum CatchUp {
 pub struct WatchRequest {
     /// Start after this entry.
     pub place: Place,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: WatchOptions,
 }
@@ -473,7 +473,7 @@ pub struct FragmentRequest {
     pub memory_bytes: u64,
     /// Which rows are wanted.
     pub wanted: FragmentOptions,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: PartialOptions,
 }
@@ -542,7 +542,7 @@ pub struct TraverseRequest {
     pub range: Range,
     /// What is followed.
     pub traversal: Traversal,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: TraverseOptions,
 }
@@ -562,7 +562,7 @@ pub struct TermsRequest {
     pub at: Version,
     /// At most [`KEYS_MAX`](super::view::KEYS_MAX).
     pub ids: Vec<TermId>,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: TermsOptions,
 }
@@ -580,7 +580,7 @@ options! {
 pub struct LastWriteRequest {
     /// The question.
     pub read: ViewLastWrite,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: LastWriteOptions,
 }
@@ -598,7 +598,7 @@ options! {
 pub struct CheckpointRequest {
     /// The epoch of the caller, if it has one.
     pub epoch: Option<Epoch>,
-    /// Its options.
+    /// The options of the request.
     #[serde(skip)]
     pub options: CheckpointOptions,
 }

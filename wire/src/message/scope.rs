@@ -26,7 +26,7 @@ pub struct Scope {
 pub struct Dataset {
     /// The graphs that are merged into its default graph.
     pub default: Vec<String>,
-    /// Its named graphs.
+    /// The named graphs of the dataset.
     pub named: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ impl GraphSet {
 pub struct ApiQueryScoped {
     /// The query.
     pub query: ApiQuery,
-    /// Its scope.
+    /// The scope of the query.
     pub scope: Scope,
 }
 
@@ -64,7 +64,7 @@ pub struct ApiUpdateScoped {
     pub update: ApiUpdate,
     /// Whether to count the facts that it changes.
     pub counted: bool,
-    /// Its scope.
+    /// The scope of the update.
     pub scope: Scope,
 }
 

@@ -125,7 +125,7 @@ pub struct IndexProgress {
     pub index: TextIndex,
     /// The rows that the node reads for it.
     pub rows: u64,
-    /// Those that are left.
+    /// The rows that are left to read.
     pub missing_rows: u64,
     /// The size of its files.
     pub bytes: u64,

@@ -61,7 +61,7 @@ impl Room {
 /// What one view holds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewSpace {
-    /// Its ranges.
+    /// The ranges of the view.
     pub serves: Vec<Served>,
     /// The newest entry that it has applied.
     pub applied: LogIndex,
@@ -74,9 +74,9 @@ pub struct ViewSpace {
 /// A transaction that has parts in the log, and is not committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Uncommitted {
-    /// Its database.
+    /// The database of the transaction.
     pub database: DatabaseId,
-    /// Its id.
+    /// The id of the transaction.
     pub id: TransactionId,
     /// The entry of its newest part.
     pub last: LogIndex,

@@ -17,11 +17,11 @@ pub const PARTS: usize = 24;
 /// What a view does for a query that is split, or may be.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Split {
-    /// It returns the result, or an [`Offer`].
+    /// The view returns the result, or an [`Offer`].
     Allowed,
-    /// It returns the rows of one range, or declines.
+    /// The view returns the rows of one range, or declines.
     Range(ScanRange),
-    /// It returns the result. These are the rows of all ranges, and it computes them again if its plan is another one.
+    /// The view returns the result. The variant carries the rows of all ranges, and the view computes them again if its plan is another one.
     Finish(Cut, Vec<Bytes>),
 }
 
@@ -75,7 +75,7 @@ impl Offer {
 /// What a view returns instead of a result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SplitReply {
-    /// It has stopped the query.
+    /// The view has stopped the query.
     Offer(Box<Offer>),
     /// The rows of a range, which only the engine reads.
     Rows(Bytes),

@@ -64,13 +64,13 @@ pub struct ViewStatus {
 /// The state of a view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ViewState {
-    /// It is copying data or reading the log, and does not answer look-ups yet.
+    /// The view is copying data or reading the log, and does not answer look-ups yet.
     Booting,
-    /// It answers look-ups.
+    /// The view answers look-ups.
     Serving,
-    /// It answers look-ups, but is shutting down or has a [problem](ViewProblem) that stops it from applying: prefer another replica.
+    /// The view answers look-ups, but is shutting down or has a [problem](ViewProblem) that stops it from applying: prefer another replica.
     Draining,
-    /// Its data is corrupt. It answers nothing, and rebuilds as soon as it has a source to copy from.
+    /// The view's data is corrupt. The view answers nothing, and rebuilds as soon as it has a source to copy from.
     Damaged,
 }
 
@@ -84,11 +84,11 @@ impl ViewState {
 /// The status of a view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewStatusReply {
-    /// None until the first entry was applied.
+    /// The epoch; none until the first entry was applied.
     pub epoch: Option<Epoch>,
     /// The ranges that it holds.
     pub serves: Vec<Served>,
-    /// Its state.
+    /// The state of the view.
     pub state: ViewState,
     /// The oldest index that can still be read.
     pub oldest: LogIndex,
@@ -200,7 +200,7 @@ pub struct ViewLastWrite {
 pub struct LastWrite {
     /// The log that the view follows, if it knows it.
     pub log: Option<LogIdentity>,
-    /// None of them was written after this index. It may be later than their last write, and than the version of the request.
+    /// An index after which none of the access paths was written. It may be later than their last write, and than the version of the request.
     pub index: LogIndex,
     /// That holds up to this index.
     pub judged: LogIndex,

@@ -29,7 +29,7 @@ pub struct ApiVitalsReply {
 pub struct Vitals {
     /// The node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the node.
     pub datacenter: Name,
     /// What it has counted since its start.
     pub counters: Counters,
@@ -59,9 +59,9 @@ pub struct Counters {
 /// The packets of a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Packets {
-    /// Those that were sent.
+    /// The packets that were sent.
     pub sent: u64,
-    /// Those that were lost, together with their copy if they had one.
+    /// The packets that were lost, together with their copy if they had one.
     pub lost: u64,
 }
 
@@ -79,7 +79,7 @@ pub enum Ailment {
     StallingDisk {
         /// The log or the views.
         role: Role,
-        /// Their number.
+        /// The number of these slow syncs.
         stalls: u64,
         /// The limit that they have exceeded.
         above: Duration,
@@ -90,7 +90,7 @@ pub enum Ailment {
     NearlyFull {
         /// The log or the views.
         role: Role,
-        /// Its space.
+        /// The space on the disk.
         room: Room,
     },
     /// Packets to the nodes of a datacenter are lost.

@@ -59,9 +59,9 @@ impl Default for DirectoryOptions {
 /// A discovered node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeAddress {
-    /// Its name.
+    /// The name of the node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the node.
     pub datacenter: Name,
     /// The role of the SRV record.
     pub role: Role,
@@ -69,13 +69,12 @@ pub struct NodeAddress {
     pub priority: u16,
     /// The share of requests among the nodes of one priority (RFC 2782).
     pub weight: u16,
-    /// Its addresses; not empty, in ascending order. A host name of the topology is a placeholder here, as in
-    /// [`Node::address`](crate::topology::Node::address).
+    /// The addresses of the node; not empty, in ascending order. A host name of the topology is a placeholder here, as in [`Node::address`](crate::topology::Node::address).
     pub addresses: Vec<SocketAddr>,
 }
 
 impl NodeAddress {
-    /// Its IP addresses, or its host name.
+    /// Returns the IP addresses of the node, or its host name.
     pub fn addresses(&self) -> impl Iterator<Item = Address> {
         self.addresses.iter().copied().map(Address::from)
     }
@@ -142,7 +141,7 @@ struct DirectoryState {
     zone: String,
     table: Mutex<Table>,
     changed: Notify,
-    /// Its version counts the connection attempts that have failed.
+    /// A watched value whose version counts the connection attempts that have failed.
     failed_dials: Arc<Watched<()>>,
     /// A failure was logged, and no query has succeeded since.
     is_failing: AtomicBool,

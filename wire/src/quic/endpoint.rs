@@ -103,7 +103,7 @@ struct Shared {
     address: SocketAddr,
     options: EndpointOptions,
     tls: Mutex<Current>,
-    /// Its version counts the changes of `tls`.
+    /// A watched value whose version counts the changes of `tls`.
     changes: Watched<()>,
 }
 

@@ -31,9 +31,9 @@ use x509_parser::extensions::GeneralName;
 pub struct PeerInfo {
     /// The identity in its certificate.
     pub identity: Identity,
-    /// Its hello, which was checked against the certificate.
+    /// The hello of the peer, which was checked against the certificate.
     pub hello: Hello,
-    /// Its address.
+    /// The address of the peer.
     pub remote: SocketAddr,
     /// The purpose of the connection.
     pub lane: Lane,

@@ -74,7 +74,7 @@ const CALLS_TOGETHER: usize = 16;
 pub struct Target {
     /// The name of the node; none for any node at these addresses.
     pub node: Option<Name>,
-    /// Its datacenter; none for any.
+    /// The datacenter of the node; none for any.
     pub datacenter: Option<Name>,
     /// A role that it must have; none for any. Without it, whoever controls DNS and has the key of any node could answer in
     /// place of the log.

@@ -19,7 +19,7 @@ pub(super) enum Input {
 
 pub(super) enum Output {
     Quic(SendStream),
-    /// None after the end.
+    /// A pipe in memory; none after the end.
     Memory(Option<pipe::Writer>),
 }
 

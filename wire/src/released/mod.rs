@@ -28,7 +28,7 @@ pub(crate) type TranslateReply = Box<dyn FnMut(&[u8]) -> Result<Vec<Bytes>, Deco
 /// The request that is served in place of another one.
 pub(crate) struct Translated {
     pub request: Encoded,
-    /// None if both calls have the same replies.
+    /// The translation of the replies; none if both calls have the same replies.
     pub replies: Option<TranslateReply>,
 }
 

@@ -74,7 +74,7 @@ fn has_released_field(kind: Kind, tag: u16) -> bool {
     }
 }
 
-/// None if version 0.1.0 has no other call for the request. A peer that lacks the returned call, too, refuses it.
+/// Translates a request into a call of version 0.1.0, or returns none if that version has no other call for it. A peer that lacks the returned call, too, refuses it.
 fn to_released(request: &Encoded, peer: &Support) -> Result<Option<Translated>, CallError> {
     Ok(Some(match request.kind {
         Kind::ApiEvaluate => query(request.decode()?, peer)?,

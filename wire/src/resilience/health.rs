@@ -39,7 +39,7 @@ pub struct HealthOptions {
 pub struct SlowOptions {
     /// The minimum number of recorded outcomes.
     pub outcomes_min: u32,
-    /// Of the last 128 outcomes, at least one in `one_in` must be bad. [`Self::bad_min`] and [`Self::bad_max`] bound that number.
+    /// At least one in `one_in` of the last 128 outcomes must be bad. [`Self::bad_min`] and [`Self::bad_max`] bound that number.
     pub one_in: u32,
     /// The lower bound for the required number of bad outcomes.
     pub bad_min: u32,
@@ -48,7 +48,7 @@ pub struct SlowOptions {
     /// The rate of bad outcomes must be at least this many times that of another peer that could have answered. So if all peers are
     /// slow, none is ejected.
     pub times_worse: u32,
-    /// Of the last 32 outcomes, at least this many must be bad, including the newest one.
+    /// At least this many of the last 32 outcomes must be bad, including the newest one.
     pub recent_min: u32,
     /// How long the peer must have been slower than the other one. When all peers slow down at once, one of them shows it first.
     pub lasting: Duration,

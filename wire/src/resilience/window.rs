@@ -27,7 +27,7 @@ impl Window {
         Window { initial_bytes, bytes: initial_bytes, confirmed_at: Duration::ZERO }
     }
 
-    /// Its size.
+    /// Returns the size of the window.
     pub fn bytes(&self, now: Duration) -> usize {
         let is_outdated = now > self.confirmed_at + CONFIRMED_FOR;
         if is_outdated { self.bytes.min(self.initial_bytes) } else { self.bytes }

@@ -27,7 +27,7 @@ pub struct Federation {
 /// How an api node identifies itself to some URLs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credential {
-    /// Their prefix.
+    /// The prefix of the URLs.
     pub prefix: Url,
     /// A file on each api node with the value of the header `Authorization`. Clients read the topology, so it has no secrets.
     pub authorization_file: PathBuf,

@@ -199,9 +199,9 @@ pub struct Link {
 pub struct Node {
     /// The name, unique in the cluster.
     pub name: Name,
-    /// Its datacenter.
+    /// The datacenter of the node.
     pub datacenter: Name,
-    /// Its roles; not empty, in ascending order.
+    /// The roles of the node; not empty, in ascending order.
     pub roles: Vec<Role>,
     /// The ranges that it holds, if it is a view. A spare has none.
     pub serves: Vec<Served>,

@@ -18,7 +18,7 @@ type Answer = Shared<oneshot::Receiver<Version>>;
 /// The snapshot of one attempt.
 #[derive(Default)]
 pub(super) struct Snapshot {
-    /// None until the first query has returned.
+    /// The version of the snapshot; none until the first query has returned.
     pub version: Option<Version>,
     /// A position that has all writes which were acknowledged before the transaction began. Without one, the attempt guesses.
     certain: Option<Position>,

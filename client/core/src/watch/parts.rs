@@ -247,7 +247,7 @@ impl ChangeStream {
         WatchRequest { place: self.after, options: WatchOptions { graphs, only_data, catch_up, reports_at } }
     }
 
-    /// None for a heartbeat within a change set.
+    /// Turns a reply into an event. Returns none for a heartbeat within a change set.
     fn receive(&mut self, Watched { reply, place }: Watched) -> Option<ChangeEvent> {
         self.reconnect = None;
         let WatchReply::Changes { version, last, changes } = reply else {

@@ -34,7 +34,7 @@ pub(super) struct Conflicts {
     pub count: u64,
     /// The first few.
     pub listed: Vec<Changed>,
-    /// Their properties, if these are to be skipped.
+    /// The properties of the conflicts, if these are to be skipped.
     pub skipped: Option<HashSet<Property>>,
 }
 

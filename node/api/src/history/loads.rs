@@ -29,7 +29,7 @@ pub(super) struct Receipts<'a> {
 }
 
 impl<'a> Receipts<'a> {
-    /// Those of the entries after one up to another.
+    /// Returns the receipts of the entries after `after` up to `at`.
     pub fn new(past: &'a Past, after: LogIndex, at: Version, deadline: Instant) -> Receipts<'a> {
         Receipts { past, after, searched: at, entries: BTreeMap::new(), deadline }
     }

@@ -198,7 +198,7 @@ impl Reverting<'_> {
         self.on_conflict == OnConflict::Refuse && conflicts.count > 0
     }
 
-    /// Those later changes that may matter.
+    /// Returns the span of the later changes that may matter.
     fn later(&self, after: LogIndex, at: Version) -> Span {
         let subjects = self.small.as_deref().map(subjects).or_else(|| self.undone.span.subjects.clone());
         Span { after, at, subjects, ..self.undone.span.clone() }

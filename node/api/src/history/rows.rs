@@ -30,7 +30,7 @@ struct Listing<'a> {
     receipts: Receipts<'a>,
     /// The loads that have a row, here or on an earlier page.
     listed: BTreeSet<LoadId>,
-    /// Their entries, as far as they were met: for each run of consecutive ones, its last and the one before its first.
+    /// The entries of the listed loads, as far as they were met: for each run of consecutive ones, its last and the one before its first.
     runs: BTreeMap<LogIndex, LogIndex>,
     counted_facts: u64,
     deadline: Instant,

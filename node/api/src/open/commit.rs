@@ -132,7 +132,7 @@ struct Committing<'a> {
     first: Option<Progress>,
     steps: &'a [KeptStep],
     writer: &'a Writer,
-    /// Those of its user at the commit.
+    /// The rights of the transaction's user at the commit.
     rights: &'a Rights,
     origin: &'a Origin,
 }

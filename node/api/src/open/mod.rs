@@ -63,7 +63,7 @@ struct Transaction {
     /// The client that has begun it.
     client: Name,
     owner: Owner,
-    /// None for the level of its database.
+    /// The isolation level of the transaction; none for the level of its database.
     isolation: Option<Isolation>,
     /// The database at its beginning. A later one with the same name is another.
     database: Arc<Database>,

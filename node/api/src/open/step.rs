@@ -43,7 +43,7 @@ pub(super) struct Progress {
     pub read: Option<Version>,
     pub draft: Draft,
     pub ahead: Option<Ahead>,
-    /// None before the first step that writes.
+    /// The writer for whom the changes are committed; none before the first step that writes.
     pub writer: Option<Writer>,
     pub kept: ReplayLog,
     /// A step was a SPARQL update, which may make other terms when it is planned again.
@@ -77,7 +77,7 @@ pub(super) enum ReplayLog {
         bytes: usize,
         held: Option<Held>,
     },
-    /// They were too long.
+    /// No steps are kept, because they were too long.
     Nothing,
 }
 

@@ -85,7 +85,7 @@ impl Registry {
         all
     }
 
-    /// None if no such query runs.
+    /// Cancels a query and returns its record, or none if no such query runs.
     pub fn cancel(&self, id: u64) -> Option<QueryRecord> {
         let mut shard = self.running.of(id);
         let running = shard.get_mut(&id)?;

@@ -34,7 +34,7 @@ pub struct Returned {
 }
 
 enum Skipping {
-    /// Those so far.
+    /// The digest of the chunks that were skipped so far.
     Chunks(Digest),
     /// New rows wait until all old ones have come: with a LIMIT or a SAMPLE, the replica's result may be another one.
     Rows { missing: HashMap<u128, u64>, waiting: Vec<Bytes>, held: Held },

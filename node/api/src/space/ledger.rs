@@ -10,7 +10,7 @@ pub(super) struct Ledger(Mutex<(u64, Position)>);
 /// The appends that have ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Position {
-    /// Their bytes.
+    /// The bytes of the appends that have ended.
     pub appended_bytes: u64,
     /// A view that has applied this entry has them all.
     pub newest: LogIndex,

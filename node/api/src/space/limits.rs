@@ -81,7 +81,7 @@ impl Limits {
         self.0.iter().find(|limit| limit.disk == Disk::Views).map_or(u64::MAX, |limit| limit.room.for_inserts())
     }
 
-    /// None if so many bytes fit after all that were admitted.
+    /// Returns the shortage of room, or none if so many bytes fit after all that were admitted.
     pub fn shortage(&self, admitted_bytes: u64, bytes: u64) -> Option<Shortage> {
         let exceeded = self.0.iter().filter(|limit| admitted_bytes + bytes > limit.end_bytes());
         let limit = exceeded.min_by_key(|limit| limit.room_bytes())?.clone();

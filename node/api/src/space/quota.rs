@@ -39,7 +39,7 @@ struct CachedUsage {
     read: Instant,
     /// The settings have changed since.
     is_outdated: bool,
-    /// None without a quota, and if it could not be read.
+    /// The usage; none without a quota, and if it could not be read.
     usage: Option<Usage>,
 }
 

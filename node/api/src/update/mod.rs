@@ -53,7 +53,7 @@ struct Asked<'a> {
     sender: &'a Sender,
     /// An attempt was made in an earlier epoch, which may have committed it.
     has_crossed_epochs: bool,
-    /// None unless it has SERVICE or LOAD.
+    /// The access to the web; none unless the update has SERVICE or LOAD.
     web: Option<&'a Arc<dyn Web>>,
     exposure: &'a Exposure,
     deadline: Instant,

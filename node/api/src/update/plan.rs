@@ -65,7 +65,7 @@ pub(crate) enum Facts {
 /// How many facts some changes affect at the version that was read.
 pub(super) struct Counts {
     pub effect: Effect,
-    /// None if the facts are too many to be looked up. They are then counted as they leave for the log.
+    /// The changed facts; none if they are too many to be looked up. They are then counted as they leave for the log.
     pub changed: Option<ChangedFacts>,
     /// The cleared graphs. None if they are too large to be counted again at a past version.
     pub clears: Option<Vec<GraphPattern>>,
@@ -204,7 +204,7 @@ impl Updates {
         Ok(Planner { source, limits, _admitted })
     }
 
-    /// None if the cleared graphs take too long to count.
+    /// Counts the facts that the changes affect. Returns none if the cleared graphs take too long to count.
     async fn counts(
         &self,
         changes: &Changes,

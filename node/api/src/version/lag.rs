@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Where the log ended, and what the views covered, over time.
 #[derive(Debug, Default)]
 pub struct Lag {
-    /// None before anything was seen.
+    /// The epoch of the log; none before anything was seen.
     epoch: Option<Epoch>,
     /// When an index was first seen in the log. Ascending in both.
     marks: VecDeque<(Duration, LogIndex)>,

@@ -27,7 +27,7 @@ struct State {
 struct Covered {
     /// The views.
     table: Arc<[View]>,
-    /// Those of our datacenter.
+    /// The newest version that the views of our datacenter cover.
     at_home: Result<Version, Uncovered>,
     /// All of them together.
     everywhere: Result<Version, Uncovered>,

@@ -14,7 +14,7 @@ const SEPARATE_GRAPHS_MAX: usize = 8;
 /// The facts that a watcher wants.
 #[derive(Clone)]
 pub(super) struct Filter {
-    /// None for all graphs.
+    /// The graphs that the watcher wants; none for all graphs.
     graphs: Option<BTreeSet<TermId>>,
     only_data: bool,
 }

@@ -49,14 +49,14 @@ pub(super) enum DependsOn {
 /// Whether an entry needs room on the disks, and in the quota of its database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Growth {
-    /// It only deletes, changes a few settings, or commits parts that were admitted before.
+    /// The entry only deletes, changes a few settings, or commits parts that were admitted before.
     None,
-    /// It inserts other facts.
+    /// The entry inserts other facts.
     Inserts,
 }
 
 impl Growth {
-    /// That of some inserts, given the terms that come with them.
+    /// Returns the growth of some inserts, given the terms that come with them.
     pub fn of(terms: &[Term], inserts: &[FactRef]) -> Growth {
         // Any writer may store receipts and prefixes among the settings.
         const SETTINGS_BYTES_MAX: usize = 8 << 10;

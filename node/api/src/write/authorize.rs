@@ -25,7 +25,7 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) enum SettingsWrite {
     #[default]
     None,
-    /// It needs an admin.
+    /// The write needs an admin.
     Deletes,
     /// No api node may be of an older release.
     Inserts,

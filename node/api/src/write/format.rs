@@ -37,7 +37,7 @@ pub(crate) struct FormatInForce {
 #[derive(Clone, Copy)]
 struct EpochFormat {
     epoch: Epoch,
-    /// None if no view has answered.
+    /// The command format in force; none if no view has answered.
     format: Option<u16>,
     since: Instant,
 }

@@ -291,7 +291,7 @@ impl Writes {
         }))
     }
 
-    /// None for an entry of another database: a client may name any index.
+    /// Reads the body of the entry at an index. Returns none for an entry of another database: a client may name any index.
     async fn body_at(&self, epoch: Epoch, index: LogIndex) -> Result<Option<Bytes>, CallError> {
         let mut reader = self.shared.log.read(Some(epoch), index, true);
         while let Some(frame) = reader.next().await? {

@@ -52,7 +52,7 @@ pub(crate) struct Order<'a> {
 pub(crate) struct CommittedWrite {
     /// The version at which it took effect, or at which there was nothing to write.
     pub version: Version,
-    /// None unless a view was asked.
+    /// The verdict on the write; none unless a view was asked.
     pub verdict: Option<Verdict>,
     /// The number of plans; 0 if there was nothing to write.
     pub plans: u32,

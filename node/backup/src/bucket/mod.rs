@@ -73,9 +73,9 @@ pub struct Page {
 /// An object in a list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Listed {
-    /// Its name.
+    /// The name of the object.
     pub name: String,
-    /// Its size.
+    /// The size of the object.
     pub bytes: u64,
 }
 
@@ -86,7 +86,7 @@ pub enum RequestError {
     NotFound,
     /// The store has refused it, and would do so again.
     Refused(String),
-    /// It may succeed later, and may have taken effect.
+    /// The request may succeed later, and may have taken effect.
     Failed(String),
     /// The store is busy, and asks for fewer requests.
     Throttled(String),
@@ -113,13 +113,13 @@ pub enum BucketError {
     /// An object does not exist.
     #[error("{object} is missing")]
     Missing {
-        /// Its URL.
+        /// The URL of the object.
         object: String,
     },
     /// An object was written with other keys, or with none.
     #[error("{object} {why}")]
     WrongKey {
-        /// Its URL.
+        /// The URL of the object.
         object: String,
         /// What to do, as the rest of a sentence.
         why: &'static str,
@@ -127,7 +127,7 @@ pub enum BucketError {
     /// An object is damaged.
     #[error("{object} {why}")]
     Unreadable {
-        /// Its URL.
+        /// The URL of the object.
         object: String,
         /// What is the matter with it, as the rest of a sentence.
         why: String,
@@ -189,7 +189,7 @@ impl Bucket {
         self.chosen_log
     }
 
-    /// Its URL, without a slash at the end; for a directory, the absolute path.
+    /// Returns the URL of the bucket, without a slash at the end; for a directory, the absolute path.
     pub fn url(&self) -> &str {
         &self.url
     }

@@ -39,7 +39,7 @@ const LENDERS_MAX: usize = 4;
 /// A base that was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoredBase {
-    /// Its name.
+    /// The name of the base.
     pub name: BaseName,
     /// The size of its parts in the bucket.
     pub bytes: u64,

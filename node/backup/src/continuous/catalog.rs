@@ -46,7 +46,7 @@ pub struct EpochRecord {
 }
 
 impl EpochRecord {
-    /// Its epoch.
+    /// Returns the epoch of the record.
     pub fn epoch(&self) -> Epoch {
         self.epochs.last().map_or(Epoch(1), |start| start.epoch)
     }
@@ -212,7 +212,7 @@ impl Catalog {
 /// Versions that can all be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restorable {
-    /// Their epoch.
+    /// The epoch of the versions.
     pub epoch: Epoch,
     /// The first index.
     pub first: LogIndex,

@@ -170,7 +170,7 @@ async fn check_own(env: &Env, source: &Source<impl Views>, bucket: &Bucket, cata
     }
 }
 
-/// None unless the views that answer hold everything.
+/// Returns the checksums of the views at a version, or none unless the views that answer hold everything.
 async fn checksums_at(env: &Env, views: &impl Views, at: Version) -> Option<Vec<ViewChecksums>> {
     let table = views.table();
     let asked = table.iter().map(|view| async move {

@@ -23,13 +23,13 @@ pub enum ContinuousError {
          a continuous one. If its objects were deleted, see docs/recover/backup.md"
     )]
     Empty {
-        /// Its URL.
+        /// The URL of the bucket.
         url: String,
     },
     /// Objects that a writer has written are gone.
     #[error("objects of {url} were deleted, so the backup continues from what is left")]
     Deleted {
-        /// Its URL.
+        /// The URL of the backup.
         url: String,
     },
     /// The backup is of another cluster.
@@ -37,7 +37,7 @@ pub enum ContinuousError {
         "{url} holds a backup of cluster {found}, but the topology is of cluster {wanted}: correct the URL, or `cluster` in the topology"
     )]
     OtherCluster {
-        /// Its URL.
+        /// The URL of the backup.
         url: String,
         /// The cluster of the backup.
         found: Name,
@@ -47,7 +47,7 @@ pub enum ContinuousError {
     /// The backup is of another log.
     #[error("{url} holds a backup of another database: {why}")]
     OtherLog {
-        /// Its URL.
+        /// The URL of the backup.
         url: String,
         /// How the two differ, and what to do.
         why: String,
@@ -55,7 +55,7 @@ pub enum ContinuousError {
     /// The cluster may not extend the backup.
     #[error("this cluster does not own the backup in {url}: {}\n{}", refusal.why, refusal_choices(url, refusal.kind))]
     Refused {
-        /// Its URL.
+        /// The URL of the backup.
         url: String,
         /// Why, and what follows.
         refusal: BackupRefusal,

@@ -50,7 +50,7 @@ pub struct FileRecord {
 pub struct Part {
     /// The name of its object.
     pub object: String,
-    /// Its blocks in the file.
+    /// The blocks of the part in the file.
     pub blocks: std::ops::Range<usize>,
 }
 

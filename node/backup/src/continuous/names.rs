@@ -38,14 +38,14 @@ const ID_RANDOM_BITS: u32 = 20;
 pub struct ChunkName {
     /// The epoch that the log was in when the entries were read.
     pub epoch: Epoch,
-    /// Its last entry.
+    /// The last entry of the chunk.
     pub last: LogIndex,
-    /// Its first entry.
+    /// The first entry of the chunk.
     pub first: LogIndex,
     /// The newest time in the stamps of its entries.
     pub time: Option<Timestamp>,
     pub(super) id: u64,
-    /// None for a chunk of format 1.
+    /// The link that ties the chunk into one history; none for a chunk of format 1.
     pub(super) link: Option<Link>,
 }
 
@@ -193,7 +193,7 @@ pub struct BaseName {
     pub version: Version,
     /// When its images were taken. For a pin, when it was written.
     pub time: Timestamp,
-    /// It needs the entries after this one.
+    /// The base needs the entries after this one.
     pub after: LogIndex,
     /// Whether the transactions after it have stamps, which depends on the command format.
     pub has_times: bool,

@@ -26,7 +26,7 @@ pub struct Pruned {
     pub bases: u64,
     /// The number of chunks, parts of files, claims and signs.
     pub objects: u64,
-    /// Their size.
+    /// The size of the objects.
     pub bytes: u64,
     /// What can be restored afterwards.
     pub restorable: Vec<Restorable>,

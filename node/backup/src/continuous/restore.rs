@@ -109,11 +109,11 @@ impl Run {
 /// A view to be restored.
 #[derive(Clone, Debug)]
 pub struct ViewTarget {
-    /// Its cluster.
+    /// The cluster of the view.
     pub cluster: Name,
-    /// Its ranges, ascending.
+    /// The ranges of the view, ascending.
     pub serves: Vec<Served>,
-    /// Its directory.
+    /// The directory of the view.
     pub directory: PathBuf,
     /// How it is stored.
     pub store: StoreOptions,

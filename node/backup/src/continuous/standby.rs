@@ -58,9 +58,9 @@ impl Limit {
 
 /// The node that runs the log of a standby.
 pub struct StandbyNode {
-    /// Its cluster.
+    /// The cluster of the node.
     pub cluster: Name,
-    /// Its name and its datacenter.
+    /// The name and the datacenter of the node.
     pub member: LogNode,
     /// The directory of its log role.
     pub disk: Arc<dyn Disk>,

@@ -77,7 +77,7 @@ impl Default for WriterOptions {
 pub struct Updated {
     /// The number of entries that were added.
     pub entries: u64,
-    /// Their size in the bucket.
+    /// The size of the added entries in the bucket.
     pub bytes: u64,
     /// The base, if one was due.
     pub base: Option<StoredBase>,

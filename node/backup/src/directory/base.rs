@@ -78,7 +78,7 @@ pub struct Whole {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PieceRecord {
-    /// Its name in the directory.
+    /// The name of the file in the directory.
     pub file: String,
     /// The kind of its content.
     pub of: Kind,

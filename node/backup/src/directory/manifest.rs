@@ -39,13 +39,13 @@ pub struct Manifest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChunkRecord {
-    /// Its name in the directory.
+    /// The name of the file in the directory.
     pub file: String,
-    /// Its first entry.
+    /// The first entry of the file.
     pub first: LogIndex,
-    /// Its last entry.
+    /// The last entry of the file.
     pub last: LogIndex,
-    /// Its size.
+    /// The size of the file.
     pub bytes: u64,
     /// The size of its entries before compression.
     pub entry_bytes: u64,
@@ -90,7 +90,7 @@ pub enum ManifestError {
     UnknownFormat {
         /// The file.
         path: PathBuf,
-        /// Its format.
+        /// The format of the backup.
         found: u32,
         /// The newest supported format.
         known: u32,

@@ -40,7 +40,7 @@ pub struct ViewsWith<V> {
 }
 
 impl<V: Clone> ViewsWith<V> {
-    /// Those that serve or drain.
+    /// Returns the views that have applied an index, and that serve or drain.
     pub fn answering(views: &V, index: LogIndex) -> Self {
         ViewsWith { views: views.clone(), index, takes_restarted: false }
     }

@@ -19,11 +19,11 @@ pub struct Verified {
 /// A damaged or missing chunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {
-    /// Its file.
+    /// The file of the chunk.
     pub file: String,
-    /// Its first entry.
+    /// The first entry of the chunk.
     pub first: LogIndex,
-    /// Its last entry.
+    /// The last entry of the chunk.
     pub last: LogIndex,
     /// What is wrong.
     pub why: String,

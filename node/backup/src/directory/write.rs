@@ -58,7 +58,7 @@ pub enum BackupError {
     LeftBehind {
         /// The backup's newest entry.
         last: LogIndex,
-        /// Its epoch.
+        /// The epoch of the backup's newest entry.
         ours: Epoch,
         /// The epoch of the log.
         epoch: Epoch,

@@ -44,7 +44,7 @@ pub enum StoppedError {
     OtherCluster {
         /// The view that differs.
         directory: PathBuf,
-        /// Its cluster.
+        /// The cluster of the view that differs.
         found: Name,
         /// The cluster of the first view.
         first: Name,

@@ -39,9 +39,9 @@ enum Entries<'a> {
 /// What the views have before a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Views {
-    /// They have nothing, so the goal needs a complete base.
+    /// The views have nothing, so the goal needs a complete base.
     Empty,
-    /// They have followed the backup, so its entries are enough.
+    /// The views have followed the backup, so its entries are enough.
     OfStandby,
 }
 
@@ -49,7 +49,7 @@ pub enum Views {
 pub struct RunningLog {
     /// Where it comes from.
     pub history: LogProveReply,
-    /// Its last entry.
+    /// The last entry of the log.
     pub end: LogIndex,
 }
 

@@ -89,7 +89,7 @@ pub trait Results {
 /// Who handles Ctrl-C and SIGTERM during a command.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Signals {
-    /// They close the connection, and end the process.
+    /// The signals close the connection, and end the process.
     EndProcess,
     /// The command listens for them.
     Handled,

@@ -56,7 +56,7 @@ pub struct Updated {
     pub version: Version,
     /// How often it was tried. A gateway does not say that.
     pub attempts: Option<u32>,
-    /// None if its facts were not counted.
+    /// The effect of the update; none if its facts were not counted.
     pub effect: Option<Effect>,
     pub notice: Option<Notice>,
 }
@@ -73,7 +73,7 @@ pub struct Feed {
     pub after: After,
     /// How the user has spelled that place.
     pub after_text: String,
-    /// None for all graphs with data.
+    /// The graphs of the feed; none for all graphs with data.
     pub graphs: Option<GraphSet>,
     /// Whether it waits for further changes.
     pub follows: bool,

@@ -131,7 +131,7 @@ struct Client {
     name: Name,
     #[command(flatten)]
     common: Common,
-    /// Its permissions: reader, writer or admin; by default those of its existing certificate, or reader
+    /// The client's permissions: reader, writer or admin; by default those of its existing certificate, or reader
     #[arg(long)]
     role: Option<ClientRole>,
     #[command(flatten)]

@@ -56,7 +56,7 @@ impl DatabaseCommand for Args {
     }
 }
 
-/// None if no graph is named.
+/// Returns the set of the given graphs, or none if no graph is named.
 fn graph_set(graphs: &[IriOption], prefixes: &Prefixes) -> Result<Option<GraphSet>> {
     let mut set = GraphSet::default();
     for graph in graphs {

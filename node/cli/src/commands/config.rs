@@ -54,7 +54,7 @@ enum Command {
     Set {
         /// The setting
         key: Key,
-        /// Its new value
+        /// The new value of the setting
         value: String,
         #[command(flatten)]
         report: Report,

@@ -190,9 +190,9 @@ pub async fn catalog_at(client: &Client, at: Version) -> Result<Catalog> {
 
 /// Views that do not run.
 enum Stopped {
-    /// Those of `--data`, and the epoch and index of `--at`.
+    /// The directories of `--data`, and the epoch and index of `--at`.
     Directories(Vec<PathBuf>, Option<(Option<Epoch>, LogIndex)>),
-    /// Those that were restored from a backup.
+    /// The views that were restored from a backup.
     Restored(Box<Extract>),
 }
 

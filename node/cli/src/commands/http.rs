@@ -57,7 +57,7 @@ pub struct GatewayArgs {
     /// The certificate for HTTPS, with its chain, in PEM
     #[arg(long, requires = "tls_key", value_name = "FILE")]
     tls_cert: Option<PathBuf>,
-    /// Its private key, in PEM
+    /// The private key of the certificate for HTTPS, in PEM
     #[arg(long, requires = "tls_cert", value_name = "FILE")]
     tls_key: Option<PathBuf>,
     /// Require a token of this file, which `beam token` writes

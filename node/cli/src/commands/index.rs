@@ -224,7 +224,7 @@ struct Unusable {
 }
 
 impl Unusable {
-    /// None for a text index, and for one that is not ready, because counting would scan its predicate.
+    /// Counts the unusable geometries of an index. Returns none for a text index, and for one that is not ready, because counting would scan its predicate.
     async fn of(client: &Client, index: &IndexStatus) -> Result<Option<Unusable>> {
         if index.kind != IndexKind::Spatial || index.percent != Some(100) {
             return Ok(None);

@@ -142,7 +142,7 @@ struct Report {
     /// If there is one, only its transactions are undone.
     load: Option<LoadId>,
     revert: Revert,
-    /// None if it is unknown.
+    /// The changes of the shapes or the settings that are not undone; none if that is unknown.
     not_undone: Option<Vec<NotUndone>>,
     prefixes: Prefixes,
     output: Output,

@@ -62,10 +62,10 @@ struct Create {
     /// Only this graph can be written, instead of all that can be read; may be repeated
     #[arg(long, value_name = "GRAPH")]
     write: Vec<String>,
-    /// It may use SERVICE and LOAD, with the URLs that topology.toml allows
+    /// The token may use SERVICE and LOAD, with the URLs that topology.toml allows
     #[arg(long)]
     federate: bool,
-    /// Its reads get a version that is at most this old, such as 200ms, unless they name an age, `latest` or one version
+    /// The token's reads get a version that is at most this old, such as 200ms, unless they name an age, `latest` or one version
     #[arg(long = "max-age", value_name = "DURATION", value_parser = age_in_milliseconds)]
     max_age_ms: Option<NonZero<u32>>,
     #[command(flatten)]

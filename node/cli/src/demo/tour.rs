@@ -40,7 +40,7 @@ pub struct Tour {
     pub cluster: Local,
     /// A client in each datacenter, which turns to the others if its own is lost.
     pub clients: BTreeMap<Name, Client>,
-    /// Those of the data, and the common ones.
+    /// The prefixes of the data, and the common ones.
     prefixes: Prefixes,
 }
 

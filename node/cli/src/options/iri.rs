@@ -25,9 +25,9 @@ pub enum IriOption {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum GraphUse {
     Ordinary,
-    /// It deletes the facts of the graph, so it must not choose between two.
+    /// The command deletes the facts of the graph, so it must not choose between two.
     Replace,
-    /// It reads the past of the graph, so a graph that was dropped exists, too.
+    /// The command reads the past of the graph, so a graph that was dropped exists, too.
     History,
 }
 

@@ -18,7 +18,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 pub enum Transactions {
     /// One, or all from one to another.
     Range { first: When, last: When },
-    /// Those of a load, without others between them.
+    /// The transactions of a load, without others between them.
     Load(LoadId),
 }
 

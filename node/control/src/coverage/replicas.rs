@@ -10,20 +10,20 @@ use std::collections::BTreeSet;
 /// What a view reported. While the data is repartitioned, a node has two views, and one report for each.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewReport<'a> {
-    /// Its node.
+    /// The node of the view.
     pub node: &'a Name,
-    /// Its datacenter.
+    /// The datacenter of the view.
     pub datacenter: &'a Name,
-    /// Its status.
+    /// The status of the view.
     pub status: &'a ViewStatusReply,
 }
 
 /// A view node of the topology.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedView {
-    /// Its name.
+    /// The name of the node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the node.
     pub datacenter: Name,
     /// The ranges that it should hold; none for a spare.
     pub serves: Vec<Served>,

@@ -8,9 +8,9 @@ use beam_wire::{Name, Range};
 /// A spare of the topology that responds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spare {
-    /// Its node.
+    /// The node of the spare.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the spare.
     pub datacenter: Name,
     /// What it has taken over; nothing while it is free.
     pub holds: Vec<Served>,

@@ -18,7 +18,7 @@ const CURRENT_FOR: Duration = Duration::from_secs(10);
 /// What is wrong with a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackupFault {
-    /// It lacks the writes of this long.
+    /// The backup lacks the writes of some length of time.
     Behind {
         /// That time.
         lag: Duration,
@@ -30,7 +30,7 @@ pub enum BackupFault {
         /// What its writer reports.
         problem: Option<String>,
     },
-    /// Its last drill has failed, for this reason.
+    /// The last drill of the backup has failed, for this reason.
     DrillFailed(String),
     /// The writer keeps failing at a base, a drill or a list, for this reason.
     Failing(String),

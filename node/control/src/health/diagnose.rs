@@ -63,9 +63,9 @@ pub struct Health {
     pub datacenters: BTreeSet<Name>,
     /// The witnesses of the topology.
     pub witnesses: BTreeSet<Name>,
-    /// Its read regions.
+    /// The read regions of the topology.
     pub read_regions: BTreeSet<Name>,
-    /// Its spares that respond.
+    /// The spares of the topology that respond.
     pub spares: Vec<Spare>,
     /// The nodes that do not respond, and whose work a spare has taken over. They are no finding.
     pub replaced: BTreeSet<Name>,
@@ -83,7 +83,7 @@ pub struct Health {
     pub is_fully_replicated: bool,
     /// The topology has a single node, and no other was found. It is healthy without redundancy.
     pub is_single_node: bool,
-    /// It follows a backup, and refuses writes.
+    /// The cluster follows a backup, and refuses writes.
     pub is_standby: bool,
     /// What a standby has of its backup.
     pub standby: Option<standby::StandbyData>,

@@ -55,7 +55,7 @@ pub enum Cause {
     DatacenterDown {
         /// The datacenter.
         datacenter: Name,
-        /// Its nodes.
+        /// The nodes of the datacenter.
         nodes: Vec<Name>,
         /// Whether the other datacenters accept writes.
         writes_work: bool,
@@ -89,7 +89,7 @@ pub enum Cause {
     Ailing {
         /// One node, or all that use the same link.
         nodes: Vec<Name>,
-        /// Their datacenter.
+        /// The datacenter of the nodes.
         datacenter: Name,
         /// What is wrong.
         ailment: Ailment,
@@ -98,7 +98,7 @@ pub enum Cause {
     LogNodeUnreachable {
         /// The node.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the log node.
         datacenter: Name,
         /// Why its state is unknown.
         error: String,
@@ -114,7 +114,7 @@ pub enum Cause {
     VoterLostDisk {
         /// The node.
         node: Name,
-        /// Its disk is an older copy. Otherwise it has another Raft id than the voter of its name.
+        /// The node's disk is an older copy. Otherwise the node has another Raft id than the voter of its name.
         has_older_disk: bool,
     },
     /// A voter responds, and does not keep up with the leader.
@@ -130,7 +130,7 @@ pub enum Cause {
     ApiNodeUnreachable {
         /// The node.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the api node.
         datacenter: Name,
         /// Why its state is unknown.
         error: String,
@@ -144,7 +144,7 @@ pub enum Cause {
     },
     /// Views apply no entries, for a reason that they know.
     ViewsStopped {
-        /// Their nodes.
+        /// The nodes of the views.
         nodes: Vec<Name>,
         /// The reason.
         problem: ViewProblem,
@@ -153,7 +153,7 @@ pub enum Cause {
     ViewStalled {
         /// The node.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the view.
         datacenter: Name,
         /// Entries that it has yet to apply.
         entries: u64,
@@ -162,7 +162,7 @@ pub enum Cause {
     ViewUnreachable {
         /// The node.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the view.
         datacenter: Name,
         /// Why its state is unknown.
         error: String,
@@ -171,7 +171,7 @@ pub enum Cause {
     Restoring {
         /// The node.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the node.
         datacenter: Name,
         /// How far it is.
         state: Restoring,
@@ -180,11 +180,11 @@ pub enum Cause {
     ViewLagging {
         /// The node.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the view.
         datacenter: Name,
         /// Entries that it has yet to apply.
         entries: u64,
-        /// It knows of entries that it has not applied. If not, it receives none.
+        /// The view knows of entries that it has not applied. If not, it receives none.
         is_receiving: bool,
     },
     /// An api node sends no queries to a view that failed or was persistently slow.
@@ -241,7 +241,7 @@ pub enum Cause {
     RepairGivenUp(Record),
     /// A continuous backup would not restore the newest data.
     Backup {
-        /// Its URL.
+        /// The URL of the backup.
         url: String,
         /// Why not.
         fault: BackupFault,
@@ -262,7 +262,7 @@ pub enum Cause {
 pub struct Quorum {
     /// All voters.
     pub voters: usize,
-    /// Those that respond.
+    /// The number of voters that respond.
     pub responding: usize,
 }
 
@@ -295,9 +295,9 @@ pub enum Remedy {
     SpreadNodes,
     /// Make log nodes members.
     AddMembers {
-        /// Those that become learners.
+        /// The nodes that become learners.
         add: Vec<Name>,
-        /// Those that become voters then, all at once.
+        /// The nodes that then become voters, all at once.
         promote: Vec<Name>,
     },
     /// Remove these voters, whose datacenter has left the topology.
@@ -334,7 +334,7 @@ pub enum Remedy {
     RepairDisks(Vec<Name>),
     /// Get the views past an entry that they cannot apply.
     PassEntry {
-        /// Their nodes.
+        /// The nodes of the views.
         nodes: Vec<Name>,
         /// The entry.
         index: LogIndex,

@@ -41,7 +41,7 @@ impl Restoring {
         )
     }
 
-    /// None unless an error is such a refusal.
+    /// Reads the state of a restore back from an error. Returns none unless the error is the refusal of a restoring node.
     pub fn parse(error: &str) -> Option<Restoring> {
         let (role, rest) = error.strip_prefix(PREFIX)?.split_once(", ")?;
         let (done_bytes, rest) = rest.split_once(" of ")?;

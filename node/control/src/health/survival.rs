@@ -46,7 +46,7 @@ impl Nodes<'_> {
         Served::are_everything(outside.flat_map(|(_, serves)| *serves))
     }
 
-    /// Those of these datacenters without which something is missing, even if it is missing already.
+    /// Returns the losses of those of these datacenters without which something is missing, even if it is missing already.
     pub fn losses(&self, datacenters: &BTreeSet<Name>) -> Vec<Loss> {
         let loss = |datacenter: &Name| Loss {
             datacenter: datacenter.clone(),

@@ -14,9 +14,9 @@ use beam_wire::{LogIndex, Name};
 pub(super) struct Views<'a> {
     reports: Reports<'a>,
     pub responding: Vec<ViewReport<'a>>,
-    /// Those of them whose data is of this log, and can be read.
+    /// The responding views whose data is of this log, and can be read.
     usable: Vec<ViewReport<'a>>,
-    /// Those of the topology, and those that DNS names and that do not respond.
+    /// The views of the topology, and those that DNS names and that do not respond.
     planned: Vec<PlannedView>,
     /// By node, why a view applies no entries.
     problems: Vec<(&'a Name, ViewProblem)>,

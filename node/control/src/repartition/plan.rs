@@ -37,15 +37,15 @@ pub struct Plan {
 pub struct WantedRanges {
     /// The node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the node.
     pub datacenter: Name,
-    /// Its partitions of the new layout, from 0.
+    /// The node's partitions of the new layout, from 0.
     pub partitions: BTreeSet<u32>,
     /// The same as ranges of each of its spaces.
     pub serves: Vec<Served>,
     /// One of its views holds exactly this already.
     pub is_held: bool,
-    /// Its views when this was planned. If others come or go later, another repartitioning is running.
+    /// The node's views when this was planned. If others come or go later, another repartitioning is running.
     pub views: Vec<Instance>,
     /// An estimate of the disk space that the new view takes beside the old one; none if no view reports its size.
     pub needs_bytes: Option<u64>,
@@ -104,7 +104,7 @@ pub enum Impossible {
     TooFewNodes {
         /// The datacenter.
         datacenter: Name,
-        /// Its nodes that respond.
+        /// The number of the datacenter's nodes that respond.
         nodes: usize,
         /// The replicas that are asked for.
         replicas: u32,

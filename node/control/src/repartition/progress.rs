@@ -59,14 +59,14 @@ pub enum Waiting {
     Ordered(Name),
     /// The new view copies.
     Copying {
-        /// Its node.
+        /// The node of the new view.
         node: Name,
         /// Versions of facts and terms so far.
         records: u64,
     },
     /// The new view applies what it lacks.
     Lagging {
-        /// Its node.
+        /// The node of the new view.
         node: Name,
         /// Entries that it has yet to apply.
         entries: u64,
@@ -77,9 +77,9 @@ pub enum Waiting {
     Draining(Name),
     /// The old view is still needed: without it, a range would have too few replicas.
     StillNeeded {
-        /// Its node.
+        /// The node of the old view.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the old view.
         datacenter: Name,
         /// The space.
         space: Space,

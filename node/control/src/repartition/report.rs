@@ -10,11 +10,11 @@ use std::collections::BTreeSet;
 pub struct NodeReport {
     /// The node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the node.
     pub datacenter: Name,
     /// Whether that is a read region, where one replica of each range is enough.
     pub is_in_read_region: bool,
-    /// Its views, or why they are unknown.
+    /// The views of the node, or why they are unknown.
     pub views: Result<ViewInstancesReply, String>,
 }
 

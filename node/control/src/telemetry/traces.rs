@@ -118,7 +118,7 @@ pub struct Span {
 }
 
 impl Span {
-    /// That of an HTTP request.
+    /// Starts the span of an HTTP request.
     pub fn of_request(method: &str, route: &'static str, parent: Option<TraceContext>) -> Span {
         Span::start(parent, || {
             (
@@ -128,7 +128,7 @@ impl Span {
         })
     }
 
-    /// That of a call to a node.
+    /// Starts the span of a call to a node.
     pub fn of_call(call: &'static str, node: &Name, datacenter: &Name, parent: TraceContext) -> Span {
         Span::start(Some(parent), || {
             (

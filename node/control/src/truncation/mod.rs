@@ -149,16 +149,16 @@ pub enum Retention {
     },
     /// A continuous backup has yet to receive entries.
     Backup {
-        /// Its URL.
+        /// The URL of the backup.
         url: String,
         /// The first entry that it lacks.
         from: LogIndex,
     },
     /// A view replays entries when it restarts.
     View {
-        /// Its node.
+        /// The node of the view.
         node: Name,
-        /// Its datacenter.
+        /// The datacenter of the view.
         datacenter: Name,
         /// The first entry that it replays.
         from: LogIndex,
@@ -309,7 +309,7 @@ impl From<Replay<'_>> for Retention {
     }
 }
 
-/// None for an empty view: it copies from replicas, or starts at the log's first entry.
+/// Returns what a view replays when it restarts. Returns none for an empty view: it copies from replicas, or starts at the log's first entry.
 fn replay_of<'a>(view: &ViewReport<'a>) -> Option<Replay<'a>> {
     let ViewReport { node, datacenter, status } = *view;
     let (has_applied_none, has_no_checkpoint) = (status.applied == LogIndex(0), status.checkpoint == LogIndex(0));
@@ -374,7 +374,7 @@ fn replicated_before(
     Ok(safe)
 }
 
-/// Of the highest index of each name, the `n`th, counted from 1.
+/// Takes the highest index of each name, and returns the `n`th highest of these, counted from 1.
 fn nth_highest<'a>(n: usize, indexes: impl Iterator<Item = (&'a Name, LogIndex)>) -> Option<LogIndex> {
     let mut highest: BTreeMap<&Name, LogIndex> = BTreeMap::new();
     for (name, index) in indexes {

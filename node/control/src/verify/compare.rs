@@ -11,11 +11,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What one view reported.
 #[derive(Clone, Debug)]
 pub struct ViewChecksums {
-    /// Its node.
+    /// The node of the view.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the view.
     pub datacenter: Name,
-    /// Its checksums.
+    /// The checksums of the view.
     pub reply: ViewVerifyReply,
     /// Past versions were asked for if they were deleted after this index.
     pub after: LogIndex,
@@ -72,7 +72,7 @@ pub enum Evidence {
 pub struct Reported {
     /// The number of records; 0 for the state of verdicts.
     pub count: u64,
-    /// Their hash.
+    /// The hash of the records.
     pub hash: SetHash,
     /// The views.
     pub by: Vec<Name>,

@@ -14,7 +14,7 @@ pub enum Loss {
     Nothing,
     /// All changes that were not synced.
     Unsynced,
-    /// Of the changes that were not synced: each sector, length and name at random.
+    /// The crash loses each sector, length and name at random among the changes that were not synced.
     Torn,
 }
 

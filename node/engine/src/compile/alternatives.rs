@@ -101,7 +101,7 @@ impl Compiler<'_> {
         Some(self.var(common))
     }
 
-    /// None unless each alternative fixes a variable that may be bound early: to some terms, or else to that of `source`.
+    /// Groups the alternatives by the variable that they fix. Returns none unless each alternative fixes a variable that may be bound early: to some terms, or else to that of `source`.
     fn fixed_sides(
         &mut self,
         block: &Block,

@@ -180,7 +180,7 @@ impl Compiler<'_> {
         if hidden.is_empty() { block } else { self.hide(block, &hidden, Role::Plain) }
     }
 
-    /// Those of the variables outside that would change the rows of a block if they were bound before it.
+    /// Returns the variables outside that would change the rows of a block if they were bound before it.
     pub(super) fn hidden(&self, block: &Block, outside: &Bits) -> Bits {
         &(&block.sensitive & outside) - &self.outer.certain
     }

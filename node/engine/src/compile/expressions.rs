@@ -59,7 +59,7 @@ impl Compiler<'_> {
         self.add_expression(block, expression, Bits::default(), Action::Filter)
     }
 
-    /// None unless the sides can come from different rows.
+    /// Compiles the two sides of an equality. Returns none unless the sides can come from different rows.
     fn equality(&mut self, [a, b]: [&E; 2]) -> Result<Option<Box<Equality>>> {
         if !self.optimizes(Optimization::EquiJoin) || self.cx.setup.site.lacks_terms() {
             return Ok(None);

@@ -26,7 +26,7 @@ pub struct Constant {
     pub id: Id,
     pub term: TermId,
     pub value: Scalar,
-    /// It is a literal whose datatype is not one of XML Schema.
+    /// The term is a literal whose datatype is not one of XML Schema.
     pub is_opaque: bool,
 }
 

@@ -22,7 +22,7 @@ use std::sync::Arc;
 const NEIGHBOURS_MAX: usize = 32;
 
 impl<'a> Compiler<'a> {
-    /// None where only stated facts count.
+    /// Returns the schema, or none where only stated facts count.
     pub(super) fn schema(&self) -> Result<Option<&'a Arc<Schema>>> {
         let Some(schema) = &self.cx.setup.schema else { return Ok(None) };
         let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;

@@ -22,12 +22,12 @@ pub enum Sending {
     IfPartitioned,
     /// The next group, which is the lower level of another, with this centre.
     NextGroup(Variable),
-    /// None, because they are parts of one that is sent, or a limit ends them early.
+    /// No patterns are sent, because they are parts of one that is sent, or a limit ends them early.
     Nothing,
 }
 
 impl Compiler<'_> {
-    /// None if the pattern is compiled in the usual way.
+    /// Compiles a pattern that is sent to the views. Returns none if the pattern is compiled in the usual way.
     pub(super) fn partitioned(&mut self, pattern: &Pattern) -> Result<Option<Block>> {
         if let (Sending::NextGroup(centre), Pattern::Group(..)) = (&self.sending, pattern) {
             return self.sent(pattern, &centre.clone(), true).map(Some);
@@ -60,7 +60,7 @@ impl Compiler<'_> {
         Ok(Some(block))
     }
 
-    /// None if the pattern cannot be sent from here.
+    /// Returns what a pattern consists of, or none if it cannot be sent from here.
     pub(super) fn survey<'p>(&self, pattern: &'p Pattern) -> Option<Survey<'p>> {
         let cx = self.cx;
         let can_send =

@@ -35,7 +35,7 @@ pub struct Survey<'p> {
 }
 
 impl<'p> Survey<'p> {
-    /// None if the pattern is too large to be sent.
+    /// Returns what a pattern consists of, or none if it is too large to be sent.
     pub fn of(pattern: &'p Pattern) -> Option<Survey<'p>> {
         let mut survey = Survey::default();
         survey.add(Child::Pattern(pattern));

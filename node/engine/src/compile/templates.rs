@@ -12,9 +12,9 @@ const GROUPS_MAX: usize = 64;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reruns {
     Agree,
-    /// They have a sub-select with LIMIT or chance, which can keep its rows.
+    /// The patterns have a sub-select with LIMIT or chance, which can keep its rows.
     AgreeIfSettled,
-    /// They have a LIMIT for each key, or an aggregate that may depend on the order of its rows.
+    /// The patterns have a LIMIT for each key, or an aggregate that may depend on the order of its rows.
     Differ,
 }
 

@@ -157,7 +157,7 @@ impl JoinCache {
 /// The keys of a pattern that could have adjacency lists.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KeyCount {
-    /// Those of all batches, including this one.
+    /// The number of keys of all batches, including this one.
     pub keys: usize,
     /// How many it had when its lists were last refused.
     pub refused_at: usize,
@@ -174,7 +174,7 @@ impl KeyCount {
 
 #[derive(Clone, Copy, Debug, Default)]
 pub enum TableState {
-    /// It does not fit into memory, or the caller cannot use one.
+    /// The table does not fit into memory, or the caller cannot use one.
     #[default]
     Unavailable,
     /// Earlier batches have spent this work on reading by keys.
@@ -206,7 +206,7 @@ impl TableState {
 pub enum Runs {
     /// Each run has the same rows.
     AsNeeded,
-    /// Its rows depend on chance, or on which ones a LIMIT has met first.
+    /// The subquery's rows depend on chance, or on which ones a LIMIT has met first.
     Once,
     /// The same inside of EXISTS. The key stands for one outer row, and does not come again after that row.
     OnceForEachOuterRow,

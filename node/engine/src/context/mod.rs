@@ -139,7 +139,7 @@ pub struct Shared<'a> {
     pub options: Options,
     /// What is settled before its first row.
     pub setup: Setup,
-    /// Its memory and its files.
+    /// The memory and the files of the query.
     pub resources: QueryResources,
     /// What changes while it runs.
     pub state: State,
@@ -164,7 +164,7 @@ pub struct Setup {
     pub(crate) centre: Option<Centre>,
     /// Whether this context runs a fragment for a caller who may read only some graphs.
     pub(crate) is_confined_fragment: bool,
-    /// None without inference.
+    /// The schema; none without inference.
     pub(crate) schema: Option<Arc<Schema>>,
     pub(crate) statistics: PatternStatistics,
     /// No row is returned before all are found.

@@ -46,7 +46,7 @@ pub struct Estimated {
     graph: Option<TermId>,
     /// See [`Triple::objects`](crate::plan::Triple::objects).
     pub objects: Option<IdRanges>,
-    /// Its further matches in the shapes graph, if it belongs to the query of a shape.
+    /// The pattern's further matches in the shapes graph, if it belongs to the query of a shape.
     pub in_vocabulary: Estimate,
 }
 
@@ -69,7 +69,7 @@ impl Estimated {
         self.graph.is_some() && self.slots.iter().all(|slot| slot.var().is_some())
     }
 
-    /// It gets the statistics of all graphs.
+    /// Makes the pattern get the statistics of all graphs.
     pub fn ignore_graph(&mut self) {
         self.graph = None;
     }
@@ -80,7 +80,7 @@ impl Estimated {
 pub struct PatternStatistics {
     /// By the numbers of the patterns.
     counts: Vec<Counts>,
-    /// Those of the patterns that were [prepared](crate::compile::prepared) while the query ran.
+    /// The counts of the patterns that were [prepared](crate::compile::prepared) while the query ran.
     appended: Mutex<Vec<Counts>>,
     /// The facts of the database. Only an api node, and a fragment with a centre, know them.
     pub all_facts: f64,

@@ -50,7 +50,7 @@ impl Context<'_> {
 }
 
 impl Batch {
-    /// Its rows, in batches of the usual size at most.
+    /// Returns the rows of the batch, in batches of the usual size at most.
     pub fn into_rows<'a>(self, cx: Cx<'_>) -> Rows<'a> {
         if self.len > cx.full_rows() {
             cx.sizes().note_reached(Size::BatchRows);

@@ -13,7 +13,7 @@ use beam_segments::{Lists, Ranks};
 pub struct Table {
     pub rows: Batch,
     keys: KeySet,
-    /// It replaces `keys` for one variable whose ids are close together.
+    /// The ranks, which replace `keys` for one variable whose ids are close together.
     ranks: Option<Ranks>,
     lists: Lists,
 }

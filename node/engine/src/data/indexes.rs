@@ -37,9 +37,9 @@ pub struct WindowObjects {
 /// The triples of a predicate in some graphs, by their subjects or by their objects.
 #[derive(Clone, Copy)]
 pub struct Property<'a> {
-    /// Their predicate.
+    /// The predicate of the triples.
     pub predicate: Id,
-    /// Their graphs. A triple in several of them counts once.
+    /// The graphs of the triples. A triple in several of them counts once.
     pub graphs: &'a Graphs,
     /// Keys are objects instead of subjects.
     pub inverse: bool,

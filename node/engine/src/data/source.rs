@@ -130,7 +130,7 @@ pub enum Centres {
     All,
     /// A constant.
     One(TermId),
-    /// Those at this position of its keys.
+    /// The terms at this position of the fragment's keys.
     Given(usize),
 }
 

@@ -38,7 +38,7 @@ pub trait Statistics {
         None
     }
 
-    /// Those of these graphs that have facts, if it finds them without reading the facts. Items are as in [`Data::facts`].
+    /// Returns the sizes of those of these graphs that have facts, if the data finds them without reading the facts. Items are as in [`Data::facts`].
     fn graph_sizes<'a>(&'a self, _ids: &'a Ids<'a>, _graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {
         None
     }

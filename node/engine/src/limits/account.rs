@@ -52,7 +52,7 @@ impl Account {
         Err(CallError::later(Code::Overloaded, 500, message))
     }
 
-    /// Its part of the room for temporary files.
+    /// Returns the account's part of the room for temporary files.
     pub fn files(&self) -> Portion {
         let eighths = match self.owner {
             Owner::Tenant(_) => 6,

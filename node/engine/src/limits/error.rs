@@ -13,13 +13,13 @@ pub enum QueryError {
         /// Line and column, both counted from 1, where the parser knows them.
         at: Option<(usize, usize)>,
     },
-    /// It is SPARQL, and cannot be run: for example, a constant regular expression is invalid.
+    /// The text is SPARQL, and cannot be run: for example, a constant regular expression is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// It is valid SPARQL that Beam doesn't support.
+    /// The text is valid SPARQL that Beam doesn't support.
     #[error("{0}")]
     Unsupported(String),
-    /// It exceeds a limit of [`super::Limits`].
+    /// The query or update exceeds a limit of [`super::Limits`].
     #[error("the query is too large: {what}; {advice}")]
     TooLarge {
         /// The part of the query and the limit.
@@ -27,16 +27,16 @@ pub enum QueryError {
         /// What the user can do.
         advice: &'static str,
     },
-    /// It exceeds a limit that no setting changes. The message says what to do.
+    /// The query or update exceeds a limit that no setting changes. The message says what to do.
     #[error("the query is too large: {0}")]
     Limit(String),
-    /// It would change these graphs, which it may not.
+    /// The update would change these graphs, which it may not.
     #[error("permission denied: the update may not write {0}. Nothing was changed")]
     Denied(String),
-    /// It exceeded its deadline.
+    /// The query or update exceeded its deadline.
     #[error("the query exceeded its time limit")]
     Deadline,
-    /// It was [stopped](super::Control::stop).
+    /// The query or update was [stopped](super::Control::stop).
     #[error("the query was cancelled")]
     Stopped,
     /// The facts could not be fetched.

@@ -171,7 +171,7 @@ impl<'a> Meter<'a> {
         self.refusal.take().unwrap_or(QueryError::Stopped)
     }
 
-    /// None for an error of SPARQL, which leaves a variable unbound and lets the query go on.
+    /// Turns the error of a function into that of the query. Returns none for an error of SPARQL, which leaves a variable unbound and lets the query go on.
     pub fn failure(&self, error: beam_functions::Error) -> Option<QueryError> {
         match error {
             beam_functions::Error::Type => None,

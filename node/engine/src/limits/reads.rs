@@ -30,7 +30,7 @@ pub(crate) const PATHS_MAX: usize = READS_MAX - GRAPHS_APART_MAX - 3;
 /// Which writes views count against a read of one graph. The command format decides that.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Conflicts {
-    /// Those of matching facts in any graph.
+    /// Writes of matching facts in any graph count.
     #[default]
     InAnyGraph,
     /// Only those in that graph.

@@ -39,7 +39,7 @@ impl UnusableValues {
         known.count += notice.count;
     }
 
-    /// None if all values could be used.
+    /// Returns the notice of unusable geometries, or none if all values could be used.
     pub fn notice(&self) -> Option<UnusableGeometries> {
         let met = lock(&self.0);
         let own = met.example.as_ref().map(|example| &example.message);

@@ -16,7 +16,7 @@ pub const UPSTREAM_FAILURE: &str = "The other server has failed: retry later, or
 
 /// A query for an endpoint.
 pub struct Select {
-    /// Its text.
+    /// The text of the query.
     pub text: String,
     /// The variables to read from its result.
     pub variables: Vec<Variable>,
@@ -26,9 +26,9 @@ pub struct Select {
 
 /// What an endpoint has done with a query.
 pub enum Selected {
-    /// It has returned all rows.
+    /// The endpoint has returned all rows.
     Complete(Solutions),
-    /// It has cut the result, or refused the size of the query. The error is for a query that cannot be split.
+    /// The endpoint has cut the result, or refused the size of the query. The error is for a query that cannot be split.
     TooLarge(QueryError),
 }
 

@@ -95,7 +95,7 @@ impl Index {
         Ok(index)
     }
 
-    /// None if the query cannot spare the memory for the corrections, and for the lists as far as they are its own.
+    /// Makes the index and holds its memory. Returns none if the query cannot spare the memory for the corrections, and for the lists as far as they are its own.
     fn hold(cx: Cx<'_>, mut facts: Indexed, from: usize, own_bytes: usize) -> Result<Option<Arc<Index>>> {
         let bytes = own_bytes + CHANGED_KEY_BYTES * (facts.changed.len() + facts.added.len());
         if !cx.resources.shortcuts.can_spare(bytes) {

@@ -611,7 +611,7 @@ impl Aggregation {
         }
     }
 
-    /// That of an average only adds.
+    /// Returns a new accumulator. The accumulator of an average only adds.
     fn accumulator(&self) -> Box<Accumulator> {
         Box::new(match &self.function {
             Function::Other(aggregate) if *aggregate != Aggregate::Avg => aggregate.start(),

@@ -27,7 +27,7 @@ pub struct ByPredicate<'a> {
 }
 
 impl<'a> ByPredicate<'a> {
-    /// None unless it is chosen for these groups of a node's rows.
+    /// Returns the count by predicate, or none unless it is chosen for these groups of a node's rows.
     pub fn of(cx: Cx<'_>, group: &'a Group, input: &'a Node) -> Option<ByPredicate<'a>> {
         let has_distinct = group.aggregates.iter().any(|aggregate| aggregate.distinct.is_some());
         let has_all_facts = cx.setup.site == Site::View && cx.setup.centre.is_none() && !cx.runs_range();

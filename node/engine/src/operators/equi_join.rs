@@ -43,7 +43,7 @@ pub struct EquiJoin<'a> {
 }
 
 impl<'a> EquiJoin<'a> {
-    /// None unless the chosen step leads to the unbound side of an equality, and would multiply the rows on its way.
+    /// Returns the equi-join at a place in a join, or none unless the chosen step leads to the unbound side of an equality, and would multiply the rows on its way.
     pub fn at(cx: Cx<'_>, place: JoinCursor<'_, 'a>) -> Option<EquiJoin<'a>> {
         let JoinCursor { join, chosen, pending, bound, rows, .. } = place;
         let equalities = pending.iter().filter_map(|i| {
@@ -60,7 +60,7 @@ impl<'a> EquiJoin<'a> {
         })
     }
 
-    /// Its number in an analysis.
+    /// Returns the number of the equi-join in an analysis.
     pub fn number(&self) -> usize {
         self.build.number
     }

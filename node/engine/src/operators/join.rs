@@ -38,16 +38,16 @@ struct Frame<'a> {
     parts: Vec<Batch>,
     /// The steps that follow.
     pending: Bits,
-    /// None if its rows say nothing about a single step.
+    /// The input of the step; none if the frame's rows say nothing about a single step.
     input: Option<Input>,
     returned: usize,
-    /// It returns at most one row, and no other frame will run its step.
+    /// The frame returns at most one row, and no other frame will run its step.
     is_sole: bool,
-    /// None unless its ids are released on the way. `rows` is then the current stretch.
+    /// The long scan; none unless the frame's ids are released on the way. With a scan, `rows` is the current stretch.
     scan: Option<LongScan<'a>>,
-    /// None unless its rows are [divided](super::parallel::division). `rows` is then empty.
+    /// The supply of rows; none unless the frame's rows are [divided](super::parallel::division). With a supply, `rows` is empty.
     supply: Option<Supply<'a>>,
-    /// None unless there is a better way for a step that multiplies rows.
+    /// The input of a step that may be given up; none unless there is a better way for a step that multiplies rows.
     watched: Option<Watched>,
     /// The memory of its input.
     _held: Option<HeldBatch<'a>>,

@@ -23,7 +23,7 @@ pub enum Reduction<'a> {
 }
 
 impl<'a> Reduction<'a> {
-    /// None if a modifier does all its work by itself.
+    /// Returns the reduction for a modifier, or none if the modifier does all its work by itself.
     pub fn of(cx: Cx<'_>, modifier: &'a Modifier) -> Option<Reduction<'a>> {
         if !cx.divides() {
             return None;

@@ -21,7 +21,7 @@ pub struct SeenIds {
 }
 
 impl SeenIds {
-    /// None at an api node, or if the view has too many ids.
+    /// Returns an empty set of ids for a variable. Returns none at an api node, or if the view has too many ids.
     pub fn new(cx: Cx<'_>, var: Var) -> Option<SeenIds> {
         let bytes = cx.data.dictionary()?.ids() as usize / 8;
         (bytes <= cx.resources.memory.max / MEMORY_ONE_IN).then(|| SeenIds { var, pages: Vec::new(), page_count: 0 })

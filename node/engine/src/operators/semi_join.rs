@@ -64,14 +64,14 @@ pub fn semi_join<'a>(cx: Cx<'a>, join: &'a Join, batch: Batch, [first, others]: 
 #[derive(Clone, Copy, PartialEq)]
 enum State {
     Open,
-    /// It is open, and a view lacks the terms to decide about one of its candidates.
+    /// The key is open, and a view lacks the terms to decide about one of its candidates.
     Undecided,
     Matched,
 }
 
 /// What some rows of the first steps have brought.
 enum Outcome {
-    /// None belongs to a group with an open key.
+    /// No row belongs to a group with an open key.
     Useless,
     /// These keys, which may be none, have their first match.
     Matched(Vec<u32>),

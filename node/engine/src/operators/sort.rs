@@ -196,7 +196,7 @@ impl<'a> Runs<'a> {
         Ok(())
     }
 
-    /// None if fewer rows must be sorted at a time.
+    /// Returns the rows sorted, or none if fewer rows must be sorted at a time.
     async fn try_sort(&mut self, cx: Cx<'_>, sort: &Sort, rows: &Batch) -> Result<Option<Batch>> {
         if rows.len > self.rows_max {
             return Ok(None);

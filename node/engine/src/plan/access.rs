@@ -130,7 +130,7 @@ pub struct Situation {
     pub is_counted_by_graph: bool,
     /// A traversal has fetched the facts of all rows.
     pub is_prefetched: bool,
-    /// None if there can be no adjacency lists for it.
+    /// The count of the pattern's keys; none if there can be no adjacency lists for the pattern.
     pub adjacency: Option<KeyCount>,
     pub table: TableState,
     /// The rows of the query's largest fragment without keys.
@@ -190,7 +190,7 @@ impl Situation {
         self.adjacency.is_some_and(|count| count.refused_at > 0 && self.rows >= rows_min(count))
     }
 
-    /// None if a table is out of the question.
+    /// Returns the costs of building a table and of reading by keys, or none if a table is out of the question.
     pub fn table_costs(&self) -> Option<TableCosts> {
         let [subject, predicate, object] = self.slots;
         let key_costs = self.rows as f64 * if self.is_swept { SWEPT_KEY } else { key_work(self.site) };

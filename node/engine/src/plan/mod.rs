@@ -76,13 +76,13 @@ pub struct Templates {
 pub struct Group {
     pub keys: Bits,
     pub aggregates: Vec<Aggregation>,
-    /// It has SAMPLE or GROUP_CONCAT, and its input has no order.
+    /// The group has SAMPLE or GROUP_CONCAT, and its input has no order.
     pub depends_on_order: bool,
 }
 
 pub struct Aggregation {
     pub function: Function,
-    /// None for `*`.
+    /// The argument of the aggregate; none for `*`.
     pub argument: Option<Expression>,
     /// Where this variable is bound, it replaces the argument: a view has [aggregated](crate::operators::fragment) several rows.
     pub partial: Option<Var>,
@@ -119,9 +119,9 @@ pub struct Join {
     pub consumer: Consumer,
     /// What reads its rows ignores how often each comes, so it may [leave rows out](crate::operators::sets), or repeat them.
     pub is_set: bool,
-    /// It has SERVICE or a search, whose effect depends on the bindings that it gets.
+    /// The join has SERVICE or a search, whose effect depends on the bindings that it gets.
     pub has_observer: bool,
-    /// It is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
+    /// The join is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
     pub is_part: bool,
     /// The ways in which a spatial index can find its first rows for the sort above it.
     pub nearest: Vec<Nearest>,
@@ -151,7 +151,7 @@ pub enum Consumer {
         partials: Vec<Partial>,
         /// The variables that its keys and its other aggregates read.
         others: Bits,
-        /// It has other aggregates than MIN and MAX.
+        /// The group has other aggregates than MIN and MAX.
         counts_rows: bool,
     },
 }
@@ -185,13 +185,13 @@ pub struct JoinStep {
     pub action: Action,
     /// The variables that it reads or binds.
     pub mentions: Bits,
-    /// Those that it usually binds.
+    /// The variables that the step usually binds.
     pub binds: Bits,
-    /// Those that must be bound before.
+    /// The variables that must be bound before the step.
     pub needs: Bits,
     /// The positions of the steps that must run before.
     pub after: Bits,
-    /// It only binds early what other steps bind anyway, and is left out once they have.
+    /// The step only binds early what other steps bind anyway, and is left out once they have.
     pub is_hint: bool,
 }
 
@@ -242,7 +242,7 @@ pub struct Triple {
     /// The position of its counts in the statistics.
     pub number: usize,
     pub slots: [Slot; 3],
-    /// None outside of GRAPH.
+    /// The slot of the graph; none outside of GRAPH.
     pub graph: Option<Slot>,
     pub graphs: Graphs,
     /// GRAPH names the union, the default graph or the settings.
@@ -272,11 +272,11 @@ pub struct Path {
 
 pub struct Edge {
     pub states: [usize; 2],
-    /// None if it stays at its node.
+    /// The pattern of the edge; none if the edge stays at its node.
     pub triple: Option<Triple>,
     /// The source of the triple's facts, if these include inferred ones, or those of a shapes graph.
     pub derived: Option<Box<dyn RowProvider>>,
-    /// It leads from the object of a fact to its subject.
+    /// The edge leads from the object of a fact to its subject.
     pub inverse: bool,
     /// Predicates that do not count, in ascending order.
     pub except: Vec<Id>,
@@ -294,11 +294,11 @@ pub struct Subquery {
 
 pub enum Role {
     Plain,
-    /// It runs for each key by itself.
+    /// The subquery runs for each key by itself.
     EachKey,
     /// The right side of MINUS: rows match only if both bind one of these variables.
     Overlap(Bits),
-    /// It lists the named graphs, unless the graph is bound.
+    /// The subquery lists the named graphs, unless the graph is bound.
     Graphs,
 }
 
@@ -427,7 +427,7 @@ impl Triple {
         self.graph.is_none() || self.has_reserved_name
     }
 
-    /// Its graphs and its predicate, if neither is a variable.
+    /// Returns the graphs and the predicate of the pattern, if neither is a variable.
     pub fn property(&self) -> Option<(&Graphs, Id)> {
         let Slot::Constant(predicate) = self.slots[1] else { return None };
         let has_graphs = self.graphs.listed().is_none_or(|graphs| !graphs.is_empty());
@@ -507,7 +507,7 @@ impl Join {
         if self.is_volatile { needed.without(WEIGHT) } else { needed.clone() }
     }
 
-    /// Those of some steps that are still of use when these variables are bound.
+    /// Returns those of the given steps that are still of use when these variables are bound.
     pub fn unspent(&self, steps: &Bits, bound: &Bits) -> Bits {
         steps.iter().filter(|i| !self.steps[*i].is_spent(bound)).collect()
     }
@@ -538,7 +538,7 @@ impl Join {
         self.consumer = consumer;
     }
 
-    /// Its sub-select, if it only computes expressions besides.
+    /// Returns the sub-select of the join, if the join only computes expressions besides.
     pub fn only_subquery(&self) -> Option<&Node> {
         let (JoinStep { action: Action::Subquery(subquery), .. }, rest) = self.steps.split_first()? else { return None };
         rest.iter().all(JoinStep::is_expression).then_some(&subquery.node)

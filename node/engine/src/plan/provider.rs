@@ -38,7 +38,7 @@ pub trait RowProvider: Any + Send + Sync {
     /// The expected result of joining it with so many rows that bind these variables. Planning calls this often, so it does no I/O.
     fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost;
 
-    /// Its line in EXPLAIN.
+    /// Returns the provider's line in EXPLAIN.
     fn label(&self, printer: &Printer<'_>) -> Result<String>;
 
     /// How the provider would find its rows if these variables are bound, for EXPLAIN.
@@ -72,7 +72,7 @@ pub trait RowProvider: Any + Send + Sync {
         &mut []
     }
 
-    /// None if its rows are exact. Otherwise they are candidates, and only those count that pass this condition on its own variables.
+    /// Returns none if the provider's rows are exact. Otherwise they are candidates, and only those count that pass this condition on the provider's own variables.
     fn recheck(&self) -> Option<&Expression> {
         None
     }

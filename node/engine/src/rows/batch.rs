@@ -269,7 +269,7 @@ impl Batch {
         parts
     }
 
-    /// Its rows, in batches of this size at most.
+    /// Returns the rows of the batch, in batches of this size at most.
     pub fn into_rows_of<'a>(self, rows: usize) -> Rows<'a> {
         if (1..=rows).contains(&self.len) {
             return stream::iter([Ok(self)]).boxed();

@@ -33,7 +33,7 @@ const RELATIONS_ARE_OFF: &str = " # spatial-relations is off, so relations match
 /// What a query returns, in this order. If a plan is wanted, only the end.
 #[derive(Debug)]
 pub enum Event {
-    /// It comes when the first rows are ready.
+    /// The head, which comes when the first rows are ready.
     Head(Shape),
     /// An encoded `QueryReply` with rows or triples. Without a head before it, it is a [`SplitReply`].
     Rows(Bytes),

@@ -11,7 +11,7 @@ use beam_wire::graphs::Graphs;
 use beam_wire::message::query::{AdjacencyLists, Traversal};
 use futures::TryStreamExt;
 
-/// It stops before it has more lists and neighbours than this, for each node that a traversal may begin at.
+/// A traversal stops before it has more lists and neighbours than this, for each node that it may begin at.
 const SIZE_PER_NODE: usize = 4;
 /// The same in all. Beyond it the estimates were wrong, and fragments are faster.
 const SIZE_MAX: usize = 1024;

@@ -66,7 +66,7 @@ pub enum ClassRule {
 #[derive(PartialEq)]
 pub enum PropertyRule {
     Transitive,
-    /// It has at least two links.
+    /// A chain of properties, which has at least two links.
     Chain(Vec<TermId>),
     /// All members of the class have the value.
     ValueOf {
@@ -75,13 +75,13 @@ pub enum PropertyRule {
     },
     /// The property links each member of this class to itself.
     SelfOf(TermId),
-    /// It is `rdf:type`.
+    /// The property is `rdf:type`.
     Types,
-    /// It links to itself each node of its facts, and each instance of these classes.
+    /// The property links each node of its facts, and each instance of these classes, to itself.
     Reflexive(Vec<TermId>),
-    /// It links different nodes that this other property links in both directions.
+    /// The property links different nodes that this other property links in both directions.
     Mutual(TermId),
-    /// It links the pair in those graphs in which the `witness` is the subject of the property `stated_by`.
+    /// The property links the pair in those graphs in which the `witness` is the subject of the property `stated_by`.
     Implied {
         pair: [TermId; 2],
         witness: TermId,

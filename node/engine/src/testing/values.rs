@@ -76,7 +76,7 @@ pub fn compare(database: &dyn Database, dataset: &Dataset, seeds: std::ops::Rang
     );
 }
 
-/// Of equal values, ORDER BY, MIN and MAX may choose any. So their rows are compared by their sort keys.
+/// Returns the rows of a query for comparison. ORDER BY, MIN and MAX may choose any of several equal values, so their rows are compared by their sort keys.
 fn answer(database: &dyn Database, query: &str) -> Vec<Vec<Option<String>>> {
     let (_, rows) =
         database.query(&format!("{PREFIXES} {query}"), None).unwrap_or_else(|error| panic!("{query}: {error}"));

@@ -70,7 +70,7 @@ struct Manifest {
 }
 
 impl Manifest {
-    /// That of a folder, with its tests.
+    /// Reads the manifest of a folder, with its tests.
     fn of(folder: &Path) -> (Manifest, Vec<Term>) {
         let base = format!("{BASE}{}/manifest.ttl", folder.file_name().unwrap().display());
         let graph = read(&folder.join("manifest.ttl"), &base, GraphName::DefaultGraph)

@@ -19,7 +19,7 @@ const CHECKED_MAX: usize = 16 * BATCH_MAX;
 pub struct ChangedFacts {
     /// The effect if each of them is a change.
     most: Effect,
-    /// None if the facts are too many to be looked up.
+    /// The patterns for looking up the facts; none if the facts are too many to be looked up.
     patterns: Option<Patterns>,
     _held: Held,
 }
@@ -34,7 +34,7 @@ struct Patterns {
 }
 
 impl ChangedFacts {
-    /// They count against the memory of the node's queries.
+    /// Collects the ids of the changed facts. They count against the memory of the node's queries.
     pub fn of(Changes { inserts, deletes, large, .. }: &Changes, limits: &Limits) -> Result<ChangedFacts, QueryError> {
         let (inserted, deleted) = match large {
             Some(large) => (large.planned.inserts.len(), large.planned.deletes.len()),

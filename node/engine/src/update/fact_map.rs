@@ -232,7 +232,7 @@ impl Variables<'_> {
         Some(places)
     }
 
-    /// None for a blank node, a triple term, and a variable that the pattern doesn't bind.
+    /// Returns the template term for a term of a pattern. Returns none for a blank node, a triple term, and a variable that the pattern doesn't bind.
     fn place(&self, term: &TermPattern, terms: &mut Vec<Term>) -> Option<TemplateTerm> {
         if let TermPattern::Variable(variable) = term {
             let position = self.0.iter().position(|own| *own == Some(variable))?;

@@ -28,7 +28,7 @@ pub struct Row<'r> {
 }
 
 impl Row<'_> {
-    /// None if a variable is unbound, or has a term that isn't allowed in its place.
+    /// Returns the terms of a triple pattern in this row, or none if a variable is unbound, or has a term that isn't allowed in its place.
     pub fn triple<'u>(
         &self,
         triple: &'u TriplePattern,
@@ -44,7 +44,7 @@ impl Row<'_> {
         Ok(subject.zip(predicate).zip(object).map(|((subject, predicate), object)| [subject, predicate, object]))
     }
 
-    /// None as for [`Row::triple`].
+    /// Returns the term of a graph's name in this row, or none as for [`Row::triple`].
     pub fn graph(&self, name: &Name) -> Result<Option<Term>, QueryError> {
         Ok(self.name(name)?.filter(is_node))
     }

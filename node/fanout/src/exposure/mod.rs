@@ -49,7 +49,7 @@ pub struct Requests {
 
 #[derive(Default)]
 struct Shard {
-    /// Of several requests with one trace id, the last is known.
+    /// The requests under way, by trace id. Of several requests with one trace id, the last is known.
     under_way: foldhash::HashMap<u128, Weak<Exposure>>,
     /// The trace ids of announced retries.
     retries: VecDeque<u128>,
@@ -68,7 +68,7 @@ pub struct Origin {
 pub struct Exposure {
     requests: Arc<Requests>,
     origin: Origin,
-    /// Its text.
+    /// The text of the request.
     pub query: QueryText,
     /// The panics of the views that have run it.
     pub panics: Panics,

@@ -44,9 +44,9 @@ pub struct Lookups<'a> {
     pub runs_fragments: bool,
     /// The deadline of the query.
     pub deadline: Instant,
-    /// Its limit of memory.
+    /// The query's limit of memory.
     pub memory_bytes_max: usize,
-    /// Its requests to views.
+    /// The query's requests to views.
     pub tally: Tally,
     /// The query or update; none if no text of a client is evaluated.
     pub exposure: Option<&'a Exposure>,

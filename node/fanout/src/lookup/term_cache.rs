@@ -32,7 +32,7 @@ pub struct TermCache {
 /// The id of a term, and that of its database.
 type Key = [u8; size_of::<TermId>() + size_of::<DatabaseId>()];
 
-/// Of keys with the same hash, it has only the first.
+/// One generation of the cache. Of keys with the same hash, it has only the first.
 #[derive(Default)]
 struct Generation {
     numbering: Numbering,

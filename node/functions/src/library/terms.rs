@@ -143,7 +143,7 @@ fn blank_node<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, 
     Ok(Cell::Owned(BlankNode::new_unchecked(format!("{}y{}", solution.as_str(), &hash[..32])).into()))
 }
 
-/// It reads no data. A pattern with the node finds only facts of the graphs that the query may read.
+/// Returns the blank node with a label, and reads no data. A pattern with the node finds only facts of the graphs that the query may read.
 fn labelled<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, Error> {
     let label = simple(&arguments[0])?;
     reserve_term(label.len(), cx)?;

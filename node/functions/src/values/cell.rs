@@ -24,7 +24,7 @@ impl<'a> Cell<'a> {
         value.map_or_else(|| Cell::Borrowed(term.as_ref()), |value| Cell::Valued(term, value))
     }
 
-    /// None for computed values.
+    /// Returns the term of the cell, or none for computed values.
     pub fn term(&self) -> Option<TermRef<'_>> {
         match self {
             Cell::Borrowed(term) => Some(*term),
@@ -72,7 +72,7 @@ impl<'a> Cell<'a> {
         if let Value::Number(number) = self.value()?.into_owned() { Some(number) } else { None }
     }
 
-    /// None for computed values, and for terms that are not literals.
+    /// Returns the literal of the cell, or none for computed values, and for terms that are not literals.
     pub fn literal(&self) -> Option<LiteralRef<'_>> {
         if let TermRef::Literal(literal) = self.term()? { Some(literal) } else { None }
     }

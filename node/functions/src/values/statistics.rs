@@ -103,7 +103,7 @@ impl Numbers {
         Ok(())
     }
 
-    /// None if there are too few numbers. The median of none is 0, as their average is.
+    /// Returns the statistic, or none if there are too few numbers. The median of no numbers is 0, as their average is.
     pub fn result(&mut self, budget: &dyn Budget) -> Result<Option<Term>, Error> {
         match self {
             Numbers::Median(all, _) if all.is_empty() => Ok(Some(Literal::from(0).into())),

@@ -155,7 +155,7 @@ impl<'o> Operand<'o> {
         }
     }
 
-    /// Its value if it has no term yet, or else the term.
+    /// Returns the value of the operand if it has no term yet, or else the term.
     pub fn into_computed(self) -> Result<Value, Term> {
         match self {
             Operand { term: None, value: Some(value) } => Ok(value.into_owned()),

@@ -50,7 +50,7 @@ pub struct Caller {
     pub holder: Holder,
     pub role: ClientRole,
     pub databases: Grant,
-    /// Its token lists its databases, so it learns nothing about the whole cluster.
+    /// The caller's token lists its databases, so the caller learns nothing about the whole cluster.
     pub is_confined: bool,
     pub read: Option<GraphSet>,
     pub write: Option<GraphSet>,
@@ -153,7 +153,7 @@ impl Caller {
             && includes(written, other_written)
     }
 
-    /// Its rights on graphs, and its limit of memory.
+    /// Returns the caller's rights on graphs, and its limit of memory.
     pub fn scope(&self) -> Scope {
         let (read, write) = (self.read.clone(), self.write.clone());
         Scope { dataset: None, read, write, memory_bytes: self.limits.memory_bytes }

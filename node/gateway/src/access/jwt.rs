@@ -39,7 +39,7 @@ struct Header {
 }
 
 impl<'t> Jwt<'t> {
-    /// None if the text has another form.
+    /// Parses a JWT. Returns none if the text has another form.
     pub fn parse(text: &'t [u8]) -> Option<Jwt<'t>> {
         let parts: Vec<_> = text.splitn(4, |byte| *byte == b'.').collect();
         let [header, claims, signature] = parts[..] else { return None };

@@ -106,7 +106,7 @@ impl Provider {
         })
     }
 
-    /// None while the provider has not named them.
+    /// Returns the endpoints of the provider, or none while it has not named them.
     pub fn endpoints(&self) -> Option<Endpoints> {
         let known = self.known()?;
         let url = |name: &str| check_provider_url(known.documents.discovery[name].as_str()?).ok();

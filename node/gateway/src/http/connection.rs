@@ -109,7 +109,7 @@ pub struct Connection {
 #[derive(Clone, Copy)]
 struct Activity {
     running: u32,
-    /// Those of them whose caller is admitted.
+    /// The number of running requests whose caller is admitted.
     admitted: u32,
     /// When the connection was opened, or a request last began or ended.
     since: Instant,

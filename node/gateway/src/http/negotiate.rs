@@ -278,7 +278,7 @@ pub fn qualities(headers: &HeaderMap, name: HeaderName) -> Vec<(&str, u16)> {
     elements.map(|element| (essence(element), quality(element))).filter(|(range, _)| !range.is_empty()).collect()
 }
 
-/// None if the range does not match.
+/// Returns how specifically a media range matches an offer, or none if it does not match.
 fn specificity(range: &str, offer: &str) -> Option<u8> {
     match range.strip_suffix("/*") {
         _ if matches!(range, "*" | "*/*") => Some(0),

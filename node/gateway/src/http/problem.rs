@@ -47,11 +47,11 @@ pub enum Malformed {
 /// For a write that would break the shapes.
 #[derive(Clone, Debug)]
 enum Report {
-    /// It is not known yet what the caller may see of it.
+    /// A violation of which it is not known yet what the caller may see.
     Unchecked(Violation),
     /// N-Triples, in the problem document.
     Member(String),
-    /// It replaces the problem document.
+    /// A body that replaces the problem document.
     Body(&'static str, Vec<u8>),
 }
 
@@ -227,7 +227,7 @@ impl Problem {
         Problem { is_hasty, ..self }
     }
 
-    /// Its name in metrics. Any client could raise an alert if the errors of a short time limit counted as those of the server.
+    /// Returns the name of the problem in metrics. Any client could raise an alert if the errors of a short time limit counted as those of the server.
     pub fn cause(&self) -> &'static str {
         let is_late = matches!(self.status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
         if self.is_hasty && is_late { "client_timeout" } else { self.code }

@@ -172,7 +172,7 @@ struct Chunks {
     answer: Answer,
     window: Window,
     case: Case,
-    /// None after the last row.
+    /// The serializer; none after the last row.
     serializer: Option<Serializer>,
     text: Text,
     rows: u64,
@@ -231,7 +231,7 @@ impl Chunks {
 
 enum Serializer {
     Rows(Box<Rows<BufWriter<Text>>>),
-    /// It leaves out the graphs of facts.
+    /// Writes triples, leaving out the graphs of facts.
     Triples(Box<Triples<BufWriter<Text>>>),
     Quads(Box<Triples<BufWriter<Text>>>),
     Binary(BinaryRdf<BufWriter<Text>>),
@@ -261,7 +261,7 @@ impl Serializer {
         })
     }
 
-    /// It leaves the row as it was.
+    /// Writes a row, and leaves it as it was.
     fn write(&mut self, row: &mut [Option<Term>]) -> Result<(), WriteError> {
         match self {
             Serializer::Rows(rows) => rows.write_row(row),

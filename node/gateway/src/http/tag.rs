@@ -58,7 +58,7 @@ pub enum Tags {
 }
 
 impl Tags {
-    /// None if the request does not have the header.
+    /// Returns the tags in a header, or none if the request does not have the header.
     pub fn of(headers: &HeaderMap, name: HeaderName) -> Option<Tags> {
         headers.get(&name)?;
         let lines = headers.get_all(name).into_iter().filter_map(|line| line.to_str().ok());

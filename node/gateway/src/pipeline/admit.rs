@@ -36,7 +36,7 @@ struct Arrival<'a> {
     to: &'a Address,
     connection: &'a Arc<Connection>,
     sender: &'a Sender,
-    /// It has no credential, and the gateway serves such requests.
+    /// The request has no credential, and the gateway serves such requests.
     is_public: bool,
     readers: &'a Readers,
     record: &'a Record,

@@ -46,7 +46,7 @@ impl Exchange<'_> {
         self.cluster.env()
     }
 
-    /// Its path, without `/db/NAME` or `/db/$`.
+    /// Returns the path of the request, without `/db/NAME` or `/db/$`.
     pub fn path(&self) -> &str {
         &self.head.uri.path()[self.prefix_bytes..]
     }

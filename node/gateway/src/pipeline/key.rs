@@ -31,7 +31,7 @@ const SWEEP_EVERY: Duration = Duration::from_secs(3600);
 
 /// The key of a request.
 pub struct Key {
-    /// Of the key and the identity of its caller.
+    /// The hash of the key and the identity of its caller.
     hash: u128,
     /// The transaction that it stands for, if a gateway has issued it.
     pub id: Option<TransactionId>,
@@ -52,12 +52,12 @@ pub struct Record {
 /// A write with the same key that is committed.
 pub enum Earlier {
     Receipt(Record),
-    /// It had no key of its own.
+    /// The write had no key of its own.
     Transaction(Version),
 }
 
 impl Key {
-    /// None if the request has none.
+    /// Returns the key of a request, or none if it has no key.
     pub fn of(exchange: &Exchange<'_>) -> Result<Option<Key>, Problem> {
         let mut values = exchange.head.headers.get_all(HEADER).into_iter();
         match (values.next(), values.next()) {

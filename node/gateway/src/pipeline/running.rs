@@ -36,7 +36,7 @@ pub struct Asked {
     pub method: Method,
     pub sender: Sender,
     pub caller: Arc<Caller>,
-    /// None if it is about the cluster.
+    /// The database of the request; none if the request is about the cluster.
     pub database: Option<DatabaseName>,
 }
 

@@ -95,7 +95,7 @@ impl Destination {
 
 /// Where facts go whose caller checks and writes them itself, and how they are read.
 pub struct Forward {
-    /// It replaces the URL of the graph store as the base of relative IRIs.
+    /// The base of relative IRIs, which replaces the URL of the graph store.
     pub base: Option<String>,
     /// The labels of blank nodes name the nodes of the database.
     pub keeps_labels: bool,
@@ -113,13 +113,13 @@ pub struct Uploaded {
     /// Keys of JSON-LD that no context defines.
     pub ignored_keys: Vec<String>,
     pub findings: Findings,
-    /// It has facts for the graph of the shapes.
+    /// The body has facts for the graph of the shapes.
     pub has_shapes: bool,
     /// One of its documents is only a context for the others.
     has_context: bool,
     /// The hash of its documents.
     pub content: blake3::Hasher,
-    /// Its name in the history, if it has the names of files.
+    /// The name of the load in the history, if the body has the names of files.
     pub load: Option<LoadId>,
     /// The first files of a form.
     files: Vec<String>,

@@ -389,7 +389,7 @@ pub fn limits(exchange: &Exchange<'_>, control: Control) -> Limits {
 
 /// What the gateway learns from a valid text.
 struct Parsed {
-    /// It is a query that names the graph of the settings.
+    /// The text is a query that names the graph of the settings.
     names_settings: bool,
 }
 

@@ -12,7 +12,7 @@ use percent_encoding::percent_decode_str;
 pub struct Address {
     /// If no row of its path has its method, this is the first of them.
     pub route: &'static Route,
-    /// None unless the path names a database.
+    /// The name of the database; none unless the path names one.
     pub database: Option<Result<DatabaseName, DatabaseNameError>>,
     /// The length of its mount in the path, such as that of `/db/NAME`, or zero.
     pub prefix_bytes: usize,

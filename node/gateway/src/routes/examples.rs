@@ -32,7 +32,7 @@ pub struct Example {
     pub names_database: bool,
 }
 
-/// Those of all rows that need a caller.
+/// Returns the examples of all rows that need a caller.
 pub fn all() -> Vec<Example> {
     ROUTES.iter().filter(|route| matches!(route.handler, Handler::Caller(_))).map(example_of).collect()
 }

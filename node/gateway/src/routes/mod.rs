@@ -37,9 +37,9 @@ pub(crate) struct Route {
     /// Anonymous callers may use it, within their rights.
     pub is_public: bool,
     pub right: Option<Right>,
-    /// Its request holds a place for this work until it responds.
+    /// A request of this route holds a place for this work until it responds.
     pub work: Option<Work>,
-    /// Its request counts among those that a caller runs at once.
+    /// A request of this route counts among those that a caller runs at once.
     pub is_counted: bool,
     /// The rest of the URL, the media type and the body of a request that it serves.
     example: [&'static str; 3],
@@ -86,11 +86,11 @@ pub(crate) type Answering<'a> = BoxFuture<'a, Result<Response, Problem>>;
 /// What answers a request, and which checks come before that.
 #[derive(Clone, Copy)]
 pub(crate) enum Handler {
-    /// None: load balancers send no Host, or one of their own.
+    /// No checks come first: load balancers send no Host, or one of their own.
     Probe(for<'a> fn(&'a Gateway, &'a Parts) -> Answering<'a>),
-    /// That of Host. Other sites may link to the page, which has no data.
+    /// The check of Host comes first. Other sites may link to the page, which has no data.
     File(fn(&Gateway, &Parts) -> Result<Response, Problem>),
-    /// Those of Host and Origin. It gets the URL of the gateway.
+    /// The checks of Host and Origin come first. The handler gets the URL of the gateway.
     SignIn(for<'a> fn(&'a Gateway, &'a Parts, Incoming, &'a str) -> Answering<'a>),
     /// All of them, with those of the caller.
     Caller(ForCaller),
@@ -101,15 +101,15 @@ type ForCaller = for<'a, 'g> fn(&'a mut Exchange<'g>, Incoming) -> Answering<'a>
 /// What a route does to the database, and so what `If-Match`, `Idempotency-Key` and `Prefer: archived` mean to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It reads a version, and honours preconditions. The other two headers ask nothing of a read.
+    /// The route reads a version, and honours preconditions. The other two headers ask nothing of a read.
     Reads,
-    /// It changes nothing and has no ETag, so it refuses `If-Match`.
+    /// The route changes nothing and has no ETag, so it refuses `If-Match`.
     Reports,
-    /// It honours all three, or refuses those that its kind of change cannot honour.
+    /// The route honours all three headers, or refuses those that its kind of change cannot honour.
     Writes,
-    /// It honours `Prefer: archived`, and refuses preconditions and keys.
+    /// The route honours `Prefer: archived`, and refuses preconditions and keys.
     WritesPlainly,
-    /// It changes something that has no version, such as an open transaction. It refuses preconditions and keys.
+    /// The route changes something that has no version, such as an open transaction. It refuses preconditions and keys.
     Steps,
     /// The same for a step that writes. If it fails, its transaction is rolled back.
     WritesInTransaction,
@@ -193,7 +193,7 @@ impl Route {
         Route { example: [rest, media_type, body], ..self }
     }
 
-    /// Its path below the database, with a `*` for the part that varies.
+    /// Returns the path of the route below the database, with a `*` for the part that varies.
     pub fn pattern(&self) -> &'static str {
         self.path
     }

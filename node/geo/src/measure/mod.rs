@@ -76,7 +76,7 @@ impl Geometry {
             .is_none_or(|extent| self.system().is_geographic() && extent.min().y >= -90.0 && extent.max().y <= 90.0)
     }
 
-    /// None unless the geometry is measured in its plane.
+    /// Returns the metres per unit, or none unless the geometry is measured in its plane.
     #[inline]
     pub(crate) fn metres_per_unit(&self) -> Option<f64> {
         self.system().grid()?.metres_per_unit()
@@ -97,7 +97,7 @@ impl Geometry {
 /// The lengths of the parts of a geometry, in metres.
 struct Lengths {
     lines: f64,
-    /// None if the geometry has no polygon.
+    /// The length of the rings; none if the geometry has no polygon.
     rings: Option<f64>,
 }
 

@@ -180,7 +180,7 @@ impl Link {
 }
 
 impl Node {
-    /// None for a leaf.
+    /// Returns the two children of the node, or none for a leaf.
     pub fn children(self) -> Option<[Node; 2]> {
         let middle = self.start.midpoint(self.end);
         let first = Node { index: 2 * self.index, start: self.start, end: middle };

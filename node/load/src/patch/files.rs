@@ -154,7 +154,7 @@ struct OpenFile<'a> {
     file: File,
     entry: &'a Entry,
     listing: &'a Listing,
-    /// Of the entry in the listing.
+    /// The index of the entry in the listing.
     index: usize,
     may_grow: bool,
 }

@@ -81,9 +81,9 @@ struct Stored {
 /// What a follower does when it has applied all that its source has.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum AtEnd {
-    /// It returns.
+    /// The follower returns.
     Stop,
-    /// It waits for more.
+    /// The follower waits for more.
     Wait,
 }
 

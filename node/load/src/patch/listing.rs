@@ -148,7 +148,7 @@ impl Listing {
 }
 
 impl Entry {
-    /// None unless it is a regular file.
+    /// Returns the entry for a path, or none unless it is a regular file.
     fn of(path: PathBuf) -> io::Result<Option<Entry>> {
         let metadata = path.metadata()?;
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();

@@ -42,7 +42,7 @@ const LOG_LIST_BYTES_MAX: u64 = 4 << 20;
 /// A server with patches.
 pub struct Server {
     http: Client,
-    /// It may have a user and a password.
+    /// The URL of the server, which may have a user and a password.
     url: Url,
     token: Option<String>,
 }

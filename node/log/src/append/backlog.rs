@@ -92,7 +92,7 @@ impl Backlog {
         Backlog { env: env.clone(), began: env.now(), state: Watched::new(state) }
     }
 
-    /// Its size.
+    /// Returns the size of the backlog.
     pub fn bytes(&self) -> usize {
         self.state.read(|state| state.bytes)
     }

@@ -53,11 +53,11 @@ enum Stage {
 /// Why this node has no log to append to yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Blocker {
-    /// It has just started.
+    /// The node has just started.
     Starting,
-    /// It is a member, and the leader has not reached it yet.
+    /// The node is a member, and the leader has not reached it yet.
     NoLeaderYet { known_to: Name },
-    /// Its disk is empty, and the members still list it under its old Raft id.
+    /// The node's disk is empty, and the members still list the node under its old Raft id.
     DiskLost { me: Name, members: Vec<Name> },
     /// The cluster exists without it.
     NotAMember { me: Name, members: Vec<Name> },
@@ -163,7 +163,7 @@ pub(crate) struct Bootstrapper {
     pub group: Group,
     pub network: Network,
     pub store: LogStore,
-    /// It gives the first entry its origin.
+    /// The queue, which gives the first entry its origin.
     pub queue: Arc<Queue>,
     pub bootstrap: Arc<Bootstrap>,
 }

@@ -112,7 +112,7 @@ async fn sample(group: &Group, network: &Network, requests: &Requests) -> Sample
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// None also if the samples span less than a minute, or if a voter has not reported in all of them.
+/// Returns a datacenter where the leader would serve much better, if there is one. Returns none also if the samples span less than a minute, or if a voter has not reported in all of them.
 fn better_place(
     samples: &[Sample],
     leader: &LogNode,

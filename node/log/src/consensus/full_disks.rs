@@ -21,7 +21,7 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(900);
 pub(crate) struct FullDisks {
     group: Group,
     store: LogStore,
-    /// Of the other voters, by Raft id.
+    /// The other voters' reports of whether their disks are full, by Raft id.
     others: Mutex<BTreeMap<u64, bool>>,
 }
 

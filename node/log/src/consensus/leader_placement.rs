@@ -44,7 +44,7 @@ const ABSTAIN_LEASES: u32 = 10;
 struct Voter {
     id: u64,
     datacenter: Name,
-    /// It answers, lacks at most what is in flight, and has room on its disk.
+    /// The voter answers, lacks at most what is in flight, and has room on its disk.
     healthy: bool,
 }
 

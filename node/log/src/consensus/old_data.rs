@@ -32,12 +32,12 @@ pub(super) struct OldData {
 
 /// What a view node answers.
 enum Answer {
-    /// It says so, or is of an older release, which does not answer log nodes and could not apply a new log either.
+    /// The node says that it has data, or is of an older release, which does not answer log nodes and could not apply a new log either.
     HasData,
     IsEmpty,
-    /// It runs, and is opening its views.
+    /// The node runs, and is opening its views.
     Starting,
-    /// It cannot be reached.
+    /// The node cannot be reached.
     Unknown,
 }
 

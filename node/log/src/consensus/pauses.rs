@@ -37,11 +37,11 @@ pub(super) struct Pauses {
 /// Whether the leader hears this node and a majority, by its last keepalive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Hearing {
-    /// It does.
+    /// The leader hears this node and a majority.
     Heard,
-    /// It does not, but it is new, or one of the two nodes has paused.
+    /// The leader does not hear both this node and a majority, but it is new, or one of the two nodes has paused.
     NotYet,
-    /// It does not, although its own messages arrive.
+    /// The leader does not hear both this node and a majority, although its own messages arrive.
     Cut,
 }
 

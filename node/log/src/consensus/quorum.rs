@@ -16,7 +16,7 @@ pub(crate) fn is_majority(voters: &[BTreeSet<u64>], counts: impl Fn(&u64) -> boo
 /// The voters, as the connections of this node show them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Quorum {
-    /// Those that this node is connected with, and itself.
+    /// The voters that this node is connected with, and the node itself.
     pub responding: Vec<Name>,
     /// All others.
     pub silent: Vec<Name>,

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Where a log node stands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
-    /// Its newest vote. It has voted for no later leader.
+    /// The newest vote of the node. The node has voted for no later leader.
     #[serde(with = "form")]
     pub vote: Vote,
     /// If it leads under this vote.

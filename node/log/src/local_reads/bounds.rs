@@ -128,7 +128,7 @@ mod tests {
     struct Pair {
         to_member: f64,
         to_leader: f64,
-        /// That of the leader's steady clock, compared with the member's.
+        /// The speed of the leader's steady clock, compared with the member's.
         speed: f64,
         /// By how much the leader's wall clock is ahead of the member's.
         offset: f64,

@@ -32,7 +32,7 @@ pub struct Statement {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
     pub steady: Duration,
-    /// None without `[log] clock_error`.
+    /// The time of the wall clock; none without `[log] clock_error`.
     pub wall: Option<WallTime>,
 }
 
@@ -82,7 +82,7 @@ pub struct Renewal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promise {
     pub clock: ProcessTime,
-    /// It may be shorter than the leader has asked.
+    /// The duration of the promise, which may be shorter than the leader has asked.
     pub lasts: Duration,
     /// The greatest age that the member had to assume for the newest statement when that arrived.
     pub lag: Option<Duration>,

@@ -32,7 +32,7 @@ pub struct Candidate {
     pub raft_id: u64,
     /// According to its certificate.
     pub datacenter: Name,
-    /// None when its log is empty.
+    /// The epoch of the node's log; none when that log is empty.
     pub epoch: Option<Epoch>,
 }
 

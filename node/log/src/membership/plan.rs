@@ -161,19 +161,19 @@ pub enum Impossible {
     NoAddress {
         node: Name,
     },
-    /// Its log belongs to another epoch.
+    /// The node's log belongs to another epoch.
     OtherEpoch {
         node: Name,
         theirs: Epoch,
         ours: Epoch,
     },
-    /// Its certificate names another datacenter.
+    /// The node's certificate names another datacenter.
     OtherDatacenter {
         node: Name,
         certified: Name,
         requested: Name,
     },
-    /// It is a member under the Raft id of a disk that it has lost.
+    /// The node is a member under the Raft id of a disk that it has lost.
     DiskLost {
         node: Name,
         old: u64,
@@ -185,12 +185,12 @@ pub enum Impossible {
     SeveralRaftIds {
         node: Name,
     },
-    /// It would get a vote in a read region.
+    /// The node would get a vote in a read region.
     ReadRegion {
         node: Name,
         datacenter: Name,
     },
-    /// It would lead in a witness.
+    /// The node would lead in a witness.
     Witness {
         node: Name,
         datacenter: Name,

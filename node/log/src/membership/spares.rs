@@ -61,7 +61,7 @@ impl Spares {
         }
     }
 
-    /// None unless this node leads.
+    /// Returns the pairs of a silent voter and a learner that could replace it. There are none unless this node leads.
     fn pairs(&self) -> Vec<Pair> {
         let (group, store) = (&self.changes.forwarder.group, &self.changes.forwarder.readiness.store);
         if !group.is_leader() {

@@ -15,11 +15,11 @@ use std::collections::BTreeSet;
 pub(super) enum Relation {
     /// The log has them, or had them before it was truncated.
     Within,
-    /// They are of the log's epoch, and the log lacks the last ones, or may have others in their place.
+    /// The view's entries are of the log's epoch, and the log lacks the last ones, or may have others in their place.
     Ahead,
     /// An earlier recovery or restore has not kept the last ones.
     Lost,
-    /// They are of another log, a newer epoch, or another branch.
+    /// The view's entries are of another log, a newer epoch, or another branch.
     Apart,
 }
 

@@ -24,7 +24,7 @@ impl<'a> Responding<'a> {
         &self.state.reply.status.info
     }
 
-    /// None without a log.
+    /// Returns the epoch of the node's log, or none without a log.
     pub fn epoch(&self) -> Option<Epoch> {
         self.info().epoch.filter(|_| self.info().last.is_some())
     }

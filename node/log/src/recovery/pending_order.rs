@@ -27,7 +27,7 @@ use beam_wire::message::log::{Base, EpochStart, LogEnd, LogIdentity};
 use serde::{Deserialize, Serialize};
 
 pub const PENDING: &str = "pending";
-/// Its name until it is durable.
+/// The name of the file `pending` until it is durable.
 const PENDING_NEW: &str = "pending.new";
 const FILE: MarkerFile =
     MarkerFile { name: PENDING, temporary_name: PENDING_NEW, format: 1, if_damaged: ": remove the file" };

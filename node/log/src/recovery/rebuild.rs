@@ -19,7 +19,7 @@ pub struct Rebuilt {
     pub former: FormerIdentity,
     /// The new names of the old files; none if they were deleted.
     pub archived: Vec<String>,
-    /// Their size.
+    /// The size of the old files.
     pub bytes: u64,
 }
 

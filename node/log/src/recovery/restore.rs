@@ -34,7 +34,7 @@ pub enum Stage {
 }
 
 impl Stage {
-    /// None if no restore is under way.
+    /// Reads the stage, or returns none if no restore is under way.
     pub fn read(disk: &dyn Disk) -> Result<Option<Stage>, StoreError> {
         STAGE.read(disk)
     }
@@ -77,7 +77,7 @@ pub struct RestoredLog {
     queue: WriteQueue,
     metadata: Metadata,
     epochs: Vec<EpochStart>,
-    /// Those of them that no appended entry has begun yet, the next one last.
+    /// The epochs that no appended entry has begun yet, the next one last.
     unannounced: Vec<EpochStart>,
     new_epoch: NewEpoch,
     next: u64,

@@ -12,7 +12,7 @@ const FILE: MarkerFile = MarkerFile {
     if_damaged: ". If you remove the file, the node learns its content from the other log nodes",
 };
 
-/// None if the node has not learned it yet.
+/// Reads the lineage, or returns none if the node has not learned it yet.
 pub fn read(disk: &dyn Disk) -> Result<Option<Lineage>, StoreError> {
     FILE.read(disk)
 }

@@ -22,7 +22,7 @@ const HEADER_BYTES: usize = 9;
 
 pub struct MarkerFile {
     pub name: &'static str,
-    /// Its name until it is durable.
+    /// The name of the file until it is durable.
     pub temporary_name: &'static str,
     /// The format that this version writes, and the only one that it reads.
     pub format: u8,

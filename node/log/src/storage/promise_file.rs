@@ -8,7 +8,7 @@ use std::time::Duration;
 
 const FILE: MarkerFile = MarkerFile { name: "promise", temporary_name: "promise.new", format: 1, if_damaged: "" };
 
-/// None if that is unknown: an earlier version has run here last, or the file is damaged.
+/// Reads for how long this node may promise to elect no other leader. Returns none if that is unknown: an earlier version has run here last, or the file is damaged.
 pub fn read(disk: &dyn Disk) -> Result<Option<Duration>, StoreError> {
     match FILE.read(disk) {
         Err(e @ (StoreError::Corrupt { .. } | StoreError::UnknownFormat { .. })) => {

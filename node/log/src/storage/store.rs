@@ -149,7 +149,7 @@ impl LogStore {
         &self.shared.cluster
     }
 
-    /// None until this node knows that the cluster is initialized.
+    /// Returns the epoch, or none until this node knows that the cluster is initialised.
     pub fn epoch(&self) -> Option<Epoch> {
         self.shared.state().epoch
     }

@@ -229,7 +229,7 @@ impl<'a> Filler<'a> {
         Some(())
     }
 
-    /// None if the word is invalid, or may be a quoted triple.
+    /// Returns the meaning of a word, or none if the word is invalid or may be a quoted triple.
     #[inline]
     fn meaning(&self, word: &str) -> Option<Meaning> {
         if let Some(known) = self.terms.get(word) {

@@ -14,7 +14,7 @@ const MEMORY_BYTES_MIN: u64 = 8 << 20;
 #[derive(Clone, Debug)]
 pub struct Allowance {
     bytes_max: u64,
-    /// None for the user's own files, whose limit depends on their size.
+    /// The limit on memory; none for the user's own files, whose limit depends on their size.
     memory_bytes: Option<u64>,
     held_bytes_max: u64,
     state: Arc<State>,

@@ -101,7 +101,7 @@ impl Neighbours for Catalog {
 /// A file in an archive.
 #[derive(Clone)]
 pub(super) struct Member {
-    /// Its path, with `/` between folders.
+    /// The path of the member, with `/` between folders.
     pub name: String,
     archive: Shared,
     header_start: u64,
@@ -157,7 +157,7 @@ fn is_hidden(part: &str) -> bool {
 }
 
 impl Member {
-    /// Its content. Reading fails at the end if that is not what the directory says.
+    /// Opens the content of the member. Reading fails at the end if the content is not what the directory says.
     pub fn open(&self) -> io::Result<impl Read + Send + use<>> {
         if self.is_encrypted {
             return Err(io::Error::other("it is encrypted: unpack the archive first"));

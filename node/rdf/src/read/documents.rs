@@ -71,7 +71,7 @@ pub(super) struct Documents {
     waiting: Vec<(FileLocation, Member)>,
     /// All members so far, among which a document may find its context.
     catalog: Arc<Catalog>,
-    /// None until an archive is found.
+    /// The limits; none until an archive is found.
     limits: Option<Limits>,
     /// The bytes that have come out of archives.
     expanded: Arc<AtomicU64>,
@@ -92,7 +92,7 @@ struct FileLocation {
 /// What some bytes are without their compressions.
 enum Unpacked {
     Text(Box<dyn Read + Send>),
-    /// Its members are waiting now.
+    /// An archive, whose members are waiting now.
     Archive,
 }
 

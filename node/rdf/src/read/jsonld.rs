@@ -37,7 +37,7 @@ use work::{Fault, Work};
 const EMPTY_GRAPH: &str = "An empty graph is written as []";
 
 pub(super) struct JsonLd {
-    /// None once the text is read.
+    /// The input; none once the text is read.
     input: Option<Text>,
     text: Vec<u8>,
     work: Work,

@@ -92,7 +92,7 @@ impl OddTerms {
     }
 }
 
-/// None for a relative IRI, which needs a base and no repair.
+/// Returns the repaired term, or none for a relative IRI, which needs a base and no repair.
 fn repaired(term: &Term) -> Option<Term> {
     let iri = |iri: &str| Some(iri.trim()).filter(|iri| beam_iri::is_absolute(iri)).map(repair::iri);
     Some(match term {

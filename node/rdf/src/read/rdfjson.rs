@@ -17,7 +17,7 @@ use std::io::Read;
 const GRAPHS_MAX: usize = 10_000;
 
 pub(super) struct RdfJson {
-    /// None once the text is read.
+    /// The input; none once the text is read.
     input: Option<Text>,
     text: Vec<u8>,
     parser: LowLevelJsonParser,

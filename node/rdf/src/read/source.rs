@@ -10,7 +10,7 @@ use beam_wire::settings::DEFAULT_GRAPH;
 use std::sync::Arc;
 
 pub(crate) struct Source {
-    /// Its name in messages.
+    /// The name of the file in messages.
     pub(super) file: String,
     /// The graph of facts without one.
     pub graph: Option<Term>,
@@ -18,10 +18,10 @@ pub(crate) struct Source {
     pub(super) lacks_base: bool,
     /// How its sender names an encoding.
     pub(super) encoding_example: &'static str,
-    /// Its name says N3, of which only Turtle is read.
+    /// Whether the name of the file says N3, of which only Turtle is read.
     pub(super) is_n3: bool,
     pub(super) labels: Arc<Labels>,
-    /// Its number in its archive, which keeps its blank nodes apart from those of other members.
+    /// The number of the file in its archive, which keeps its blank nodes apart from those of other members.
     pub(super) member: u64,
     pub sizes: Sizes,
     pub literals: Literals,

@@ -22,7 +22,7 @@ pub(super) struct Quotations {
 }
 
 impl Quotations {
-    /// Those of one part. No other part has its unnamed nodes.
+    /// Collects the quotations of one part. No other part has that part's unnamed nodes.
     pub fn of<'q>(quads: impl Iterator<Item = &'q Quad>) -> Quotations {
         let links = quads.filter_map(|quad| unnamed_link(&quad.fact));
         Quotations { triples: links.map(|(label, triple)| (label.to_owned(), triple.clone())).collect() }

@@ -44,7 +44,7 @@ pub(super) struct Text {
     buffer: Vec<u8>,
     /// How much of the buffer was passed.
     passed: usize,
-    /// Of the first byte after that.
+    /// The place of the first byte that was not passed.
     place: LineAndColumn,
     ended: bool,
     failed: Option<io::Error>,

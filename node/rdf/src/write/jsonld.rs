@@ -14,7 +14,7 @@ const FACTS_MAX: usize = 256;
 
 #[derive(Default)]
 pub(super) struct JsonLd {
-    /// None before the first fact.
+    /// The current node; none before the first fact.
     node: Option<Node>,
 }
 

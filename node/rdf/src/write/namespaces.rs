@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 pub(crate) enum Declare {
     /// All of them, so that they are kept when the document is loaded.
     All,
-    /// Those that its first facts use.
+    /// The prefixes that the document's first facts use.
     Used,
 }
 

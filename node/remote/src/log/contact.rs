@@ -116,7 +116,7 @@ impl RemoteLog {
         }
     }
 
-    /// Of the other log nodes that are in contact after [`GRACE`] or later, the first that has said so: the nearest.
+    /// Returns the nearest of the other log nodes that are in contact after [`GRACE`] or later: the first that has said so.
     async fn other_in_contact(&self, node: &NodeAddress) -> NodeAddress {
         let mut others = self.nodes();
         others.retain(|other| other.node != node.node);

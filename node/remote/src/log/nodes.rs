@@ -104,13 +104,13 @@ impl LogNodes {
         nodes.iter().filter(|node| self.ejector.probe(&node.node, now, || true)).cloned().collect()
     }
 
-    /// It did not answer. True if it is ejected because of that, and was not before.
+    /// Records that a node did not answer. Returns true if it is ejected because of that, and was not before.
     pub fn failed(&mut self, node: &Name, now: Instant) -> bool {
         let now = now - self.started;
         self.ejector.record(node, Outcome::Failed, now, &[], now)
     }
 
-    /// It has answered. True if it was ejected.
+    /// Records that a node has answered. Returns true if it was ejected.
     pub fn answered(&mut self, node: &Name, now: Instant) -> bool {
         self.ejector.probed(node, Outcome::Ok, now - self.started)
     }

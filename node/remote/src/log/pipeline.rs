@@ -26,9 +26,9 @@ const FIRST_WINDOW_BYTES: usize = 2 << 20;
 /// The two kinds of entries. Each has its own streams, connections and queues, so that small entries pass large ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
-    /// They are appended as they come.
+    /// Small entries are appended as they come.
     Small,
-    /// They wait until the log has room in its window. One that is in the log already is not appended again.
+    /// Bulk entries wait until the log has room in its window. One that is in the log already is not appended again.
     Bulk,
 }
 
@@ -52,7 +52,7 @@ pub trait InFlight {
     fn proposal(&self) -> Proposal;
     /// What it counts for in [`Pipeline::in_flight_bytes`].
     fn bytes(&self) -> usize;
-    /// It is committed at this version. No entry between `newest_mark` and that version has a marked fence.
+    /// Reports that the proposal is committed at this version. No entry between `newest_mark` and that version has a marked fence.
     fn committed(self, at: Version, newest_mark: LogIndex);
 }
 

@@ -87,13 +87,13 @@ impl Views for Arc<dyn Views> {
 pub struct View {
     /// The name of its node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the view.
     pub datacenter: Name,
-    /// It is in the caller's datacenter.
+    /// Whether the view is in the caller's datacenter.
     pub home: bool,
-    /// Of its SRV record: views of its datacenter with a lower value are asked first (RFC 2782).
+    /// The priority in the view's SRV record: views of its datacenter with a lower value are asked first (RFC 2782).
     pub priority: u16,
-    /// Of its SRV record: its share of requests.
+    /// The weight in the view's SRV record: its share of requests.
     pub weight: u16,
     /// What it reported last.
     pub status: Arc<ViewStatusReply>,

@@ -139,7 +139,7 @@ impl Waiting {
         }
     }
 
-    /// It failed. The time that this took is no latency.
+    /// Records that the request failed. The time that this took does not count as a latency.
     pub fn failed(&mut self) {
         self.answered = true;
     }

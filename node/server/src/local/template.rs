@@ -41,18 +41,18 @@ const EXAMPLE_HEADER: &str = "\
 pub struct Machine {
     /// The name of its datacenter.
     pub datacenter: Name,
-    /// Its address, with the first of three ports.
+    /// The address of the machine, with the first of three ports.
     pub address: Address,
 }
 
 /// What a datacenter is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// It votes, and answers queries.
+    /// The datacenter votes, and answers queries.
     Full,
-    /// It only votes.
+    /// The datacenter only votes.
     Witness,
-    /// It only answers queries.
+    /// The datacenter only answers queries.
     ReadRegion,
 }
 

@@ -21,7 +21,7 @@ pub enum Lab {
 }
 
 impl Lab {
-    /// Its name on the command line.
+    /// Returns the name of the lab on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Lab::UsEu => "us-eu",

@@ -39,7 +39,7 @@ pub struct MemoryPlan {
 }
 
 impl MemoryPlan {
-    /// None if the system does not report its memory as Linux does. `root` is the directory that has `proc` and `sys`.
+    /// Returns the plan for a node, or none if the system does not report its memory as Linux does. `root` is the directory that has `proc` and `sys`.
     pub fn of(root: &Path, topology: &Topology, node: &Node) -> Option<MemoryPlan> {
         MemoryPlan::beside(0, root, topology, node)
     }

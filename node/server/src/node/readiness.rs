@@ -32,13 +32,13 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Why a node is not ready.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
-    /// Its roles do not run yet.
+    /// The node's roles do not run yet.
     #[error("the node is starting")]
     Starting,
-    /// It was told to stop or to restart.
+    /// The node was told to stop or to restart.
     #[error("the node is stopping")]
     Stopping,
-    /// It restores its data from a backup.
+    /// The node is restoring its data from a backup.
     #[error("the node is restoring a backup")]
     Restoring,
     /// The log is not initialized or has no quorum, or the node does not reach it.
@@ -47,16 +47,16 @@ pub enum NotReady {
     /// The disk of the log has failed, or an election is under way.
     #[error("the log node is out of service, or knows no leader")]
     NoLeader,
-    /// It would not count for a quorum if another log node stopped.
+    /// The node would not count for a quorum if another log node stopped.
     #[error("the log node is not a voter yet: see `beam log members`")]
     NoVoter,
-    /// It is in a read region, and does not receive the log.
+    /// The node is in a read region, and does not receive the log.
     #[error("the log node is not a member yet: see `beam log members`")]
     NoMember,
-    /// Its view copies data, is damaged, or cannot apply the log.
+    /// The node's view is copying data, is damaged, or cannot apply the log.
     #[error("the view is not serving: see `beam status`")]
     NotServing,
-    /// Its view answers from memory, and a restart would lose what it has applied.
+    /// The node's view answers from memory, and a restart would lose what it has applied.
     #[error("the disk of the view hangs: see `beam status`")]
     Unsaved,
     /// A role lacks entries of the log.

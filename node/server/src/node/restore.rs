@@ -77,7 +77,7 @@ pub enum RestoreKind {
 }
 
 impl BackupUse {
-    /// None for a standby.
+    /// Returns the request for a restore, or none for a standby.
     pub fn request(self) -> Option<RestoreRequest> {
         let (kind, goal) = match self {
             BackupUse::Requested(request) => return Some(request),

@@ -59,7 +59,7 @@ pub struct Running {
     pub log_outage: Option<CallError>,
     /// How often the log was opened again after that.
     pub log_reopenings: u64,
-    /// It takes the place of the log role in a standby.
+    /// The log of a standby, which takes the place of the log role there.
     pub standby: Option<Arc<StandbyLog>>,
     /// The step of a restore that is under way. Its role has not started yet.
     pub restore: Option<Arc<RestoreStep>>,
@@ -241,7 +241,7 @@ impl Service for Roles {
 type Serving = BoxFuture<'static, Result<(), CallError>>;
 
 impl Roles {
-    /// None if the role for the call does not run.
+    /// Hands a call to its role. Returns none if that role does not run.
     fn dispatch(&self, call: Incoming) -> Option<Serving> {
         match about(call.kind).server {
             Server::Node => {

@@ -123,7 +123,7 @@ impl Leaver<'_> {
         duties
     }
 
-    /// None if the node does not respond.
+    /// Asks a node for its standing. Returns none if the node does not respond.
     async fn ask(&self, network: &ConfigChecks, node: &Name) -> Option<Standing> {
         let peer = network.peers.peer(&network.directory.find(node)?.target(), Lane::Calls).await.ok()?;
         match peer.ask(&NodeTurn, self.env.now() + ANSWER_WITHIN).await {

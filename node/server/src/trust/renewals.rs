@@ -23,7 +23,7 @@ pub(super) struct Stored {
 
 /// What another node has received.
 pub(super) struct Delivery {
-    /// Its process.
+    /// The process of the other node.
     boot: u64,
     version: u64,
     again: Option<Instant>,

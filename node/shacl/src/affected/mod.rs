@@ -172,7 +172,7 @@ impl Outwards<'_> {
         Ok(open)
     }
 
-    /// Those nodes whose results for a shape are reported: its targets, and what `sh:property` leads to from any target.
+    /// Returns the given nodes whose results for a shape are reported: its targets, and what `sh:property` leads to from any target.
     async fn in_force_for(&self, shape: ShapeId, nodes: &[Id]) -> Result<Nodes> {
         let validator = self.validator;
         let mut in_force = Vec::new();

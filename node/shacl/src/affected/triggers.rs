@@ -23,7 +23,7 @@ pub struct Triggers {
 #[derive(Debug, Default)]
 pub(super) struct Listed {
     pub always: Vec<usize>,
-    /// Those that count only if the subject of the fact has a class. Thousands of shapes may share `rdfs:label`.
+    /// The triggers that count only if the subject of the fact has a class. Thousands of shapes may share `rdfs:label`.
     pub by_class: HashMap<TermId, Vec<usize>>,
 }
 

@@ -228,7 +228,7 @@ impl<'g> Parser<'g> {
         Ok(shape)
     }
 
-    /// None if the parameter states no constraint of SHACL Core, or an annotation deactivates it.
+    /// Returns the constraint that a parameter states. Returns none if it states no constraint of SHACL Core, or an annotation deactivates it.
     fn constraint(&mut self, parameter: Parameter<'g>, of_shape: &Term) -> Result<Option<Constraint>> {
         let annotation = self.annotations.on(parameter.shape, &[(&[SH, parameter.name].concat(), parameter.value)])?;
         if annotation.is_deactivated {

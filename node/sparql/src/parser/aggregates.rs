@@ -18,11 +18,11 @@ pub struct Clause<'t> {
     pub used: Vec<Use<'t>>,
     /// Each with the variable that stands for it.
     pub aggregates: Vec<(Variable, Aggregate)>,
-    /// Their positions by their texts, so that one that is written twice is computed once.
+    /// The positions of the aggregates by their texts, so that one that is written twice is computed once.
     positions: HashMap<&'t str, usize>,
 }
 
-/// It decides whether an expression may have aggregates.
+/// The part of a query in which an expression stands. It decides whether the expression may have aggregates.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum ClausePart {
     /// FILTER and BIND.

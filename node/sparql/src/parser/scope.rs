@@ -50,7 +50,7 @@ impl<'t> Scope<'t> {
         self.last.get(name).is_some_and(|position| *position >= self.start)
     }
 
-    /// Those of the current group, each once.
+    /// Returns the names of the current group's variables, each once.
     pub fn names(&self) -> impl Iterator<Item = &'t str> {
         let is_first = |before: &Option<usize>| before.is_none_or(|position| position < self.start);
         self.stack[self.start..].iter().filter(move |(_, before)| is_first(before)).map(|(name, _)| *name)

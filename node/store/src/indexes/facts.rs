@@ -20,7 +20,7 @@ const PAUSE_PAGES: usize = 128;
 pub struct Readable {
     /// The version.
     pub at: LogIndex,
-    /// Their graphs.
+    /// The graphs of the facts.
     pub graphs: Graphs,
     /// The points of their objects; none for all.
     pub range: Option<Range>,

@@ -26,7 +26,7 @@ pub struct TextPart<'s> {
     index: TextIndex,
     /// The local id of the predicate.
     pub(super) predicate: u32,
-    /// Its file, and its number in that. Without a file it has the whole layer.
+    /// The file of the part, and its number in that file. Without a file, the part has the whole layer.
     stored: Option<(&'s IndexFile, usize)>,
 }
 
@@ -48,7 +48,7 @@ impl Snapshot {
 }
 
 impl TextPart<'_> {
-    /// Its content, whose keys are local ids. It pauses before it reads or builds that.
+    /// Returns the content of the part, whose keys are local ids. This function pauses before it reads or builds the content.
     pub async fn open(&self) -> Result<Arc<InvertedIndex>> {
         let (segment, key) = (self.layer.segment(), self.cache_key(&()));
         if let Some(cached) = segment.derived(key) {

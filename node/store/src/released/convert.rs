@@ -20,7 +20,7 @@ const LAYER_BYTES_MAX: usize = 64 << 20;
 
 /// Layers with all that the old data had when the conversion began.
 pub(crate) struct Converted {
-    /// It has only these layers.
+    /// A state that has only the converted layers.
     result: State,
     source: ReleasedLayer,
 }

@@ -43,7 +43,7 @@ pub(crate) struct Released {
     pub files: Vec<Arc<StoredFile>>,
     /// The newest entry that has changed rows.
     pub written: LogIndex,
-    /// It is closed last.
+    /// The engine, which is closed last.
     engine: Engine,
 }
 

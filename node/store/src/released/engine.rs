@@ -28,7 +28,7 @@ impl Engine {
         self.0.as_ref().expect("it is open until it is dropped")
     }
 
-    /// None if it does not exist.
+    /// Returns the keyspace with a name, or none if it does not exist.
     pub fn keyspace(&self, name: &str) -> Result<Option<Keyspace>> {
         let keyspace =
             self.db().keyspace_exists(name).then(|| self.db().keyspace(name, KeyspaceCreateOptions::default));

@@ -113,7 +113,7 @@ fn read_progress(meta: &Keyspace) -> Result<Progress> {
     Ok(progress)
 }
 
-/// None if they are of another index: a program without checksums has applied entries since.
+/// Reads the checksums. Returns none if they are of another index: a program without checksums has applied entries since.
 fn read_checksums(meta: &Keyspace, ranges: &ChecksumRanges, applied: LogIndex) -> Result<Option<Arc<[Checksum]>>> {
     let Some(summed) = meta.get("summed")? else { return Ok(None) };
     if decode::<(u16, LogIndex)>(&summed, "the index of the checksums")? != (CHECKSUM_FORMAT, applied) {

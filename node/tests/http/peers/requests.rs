@@ -45,7 +45,7 @@ impl Requests {
         self.perhaps_in_graph(&triples)
     }
 
-    /// It binds `?s` and `?o` in every row.
+    /// Returns a random pattern that binds `?s` and `?o` in every row.
     fn pattern(&mut self) -> String {
         let (p, q) = (self.pick(&PREDICATES), self.pick(&PREDICATES));
         let triples = match self.0.random_range(0..7) {

@@ -496,7 +496,7 @@ struct Found {
 struct FoundPart {
     owner: Owner,
     body: Bytes,
-    /// None for a piece.
+    /// What the part writes; none for a piece.
     written: Option<Box<WrittenFacts>>,
 }
 

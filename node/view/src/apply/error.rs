@@ -7,7 +7,7 @@ use beam_wire::{Epoch, LogIndex, Name};
 /// Why a view cannot continue.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
-    /// Its disk failed.
+    /// The view's disk failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// The log uses a command format that this program cannot read.

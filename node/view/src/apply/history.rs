@@ -27,7 +27,7 @@ const STEP_ONE_IN: u64 = 16;
 const COPIED_HISTORIES: u64 = 32;
 
 impl History {
-    /// Its length where no time is known.
+    /// Returns the length of the history in entries, for where no time is known.
     fn entries(self) -> u64 {
         match self {
             History::Entries(entries) => entries,

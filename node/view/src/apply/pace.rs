@@ -16,7 +16,7 @@ pub enum Pace {
     Singly(RangeInclusive<LogIndex>),
     /// Only the entries before this one.
     StopBefore(LogIndex),
-    /// None. The view writes nothing else either.
+    /// The view applies no entries, and writes nothing else either.
     Halted,
 }
 

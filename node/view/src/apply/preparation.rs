@@ -55,7 +55,7 @@ pub(super) struct Preparation {
     /// The slots of the write history that the drafted parts write.
     slots: SlotSet,
     terms: TermWriter,
-    /// None if the deletes have proved too many to be drafted.
+    /// The draft of the deletes; none if they have proved too many to be drafted.
     deletes: Option<DeleteDraft>,
 }
 

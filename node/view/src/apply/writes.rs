@@ -57,7 +57,7 @@ struct Numbering {
 }
 
 impl Writes {
-    /// Those of facts that the view holds in the subject space, and those of facts that it holds only in the object space.
+    /// Returns the writes of facts that the view holds in the subject space, and those of facts that it holds only in the object space.
     pub fn of(ranges: &ChecksumRanges, frequent: &Frequent, transactions: &Transactions, shard: Shard) -> [Writes; 2] {
         Writes::with_inserts(ranges, frequent, transactions, shard, |written| &written.inserts)
     }

@@ -50,7 +50,7 @@ pub fn chunks_of(saved: &Snapshot) -> Result<Vec<ImageChunk>, StorageError> {
 
 /// What a view says of its image: all but the content of its files.
 pub struct Description {
-    /// Its files.
+    /// The files of the image.
     pub files: Vec<FileHashes>,
     /// The bytes of `image`.
     pub manifest: Vec<u8>,

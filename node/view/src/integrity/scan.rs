@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// A scan of a snapshot.
 pub struct Scan {
-    /// Of the database that is being read.
+    /// The snapshot of the database that is being read.
     snapshot: Snapshot,
     ranges: ChecksumRanges,
     /// Past versions are included if they were deleted after the first index, up to and including the second.

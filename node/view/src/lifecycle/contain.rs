@@ -29,7 +29,7 @@ use std::time::Duration;
 pub(super) const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// How long it waits if it sees no change. Each attempt interrupts its calls for as long as opening its files takes.
 const RETRY_AFTER: Duration = Duration::from_secs(15);
-/// It tries again earlier when this much space was freed on a full disk.
+/// A waiting view tries again earlier when this much space was freed on a full disk.
 const FREED_BYTES_MIN: u64 = 4 << 20;
 
 impl Lifecycle {

@@ -80,11 +80,11 @@ pub struct Holdings {
 /// One view of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holding {
-    /// Its number, which is not used again.
+    /// The number of the view, which is not used again.
     pub number: u64,
     /// What it holds, ascending.
     pub serves: Vec<Served>,
-    /// It drains, and is about to be removed.
+    /// Whether the view is draining, and about to be removed.
     pub dropped: bool,
 }
 

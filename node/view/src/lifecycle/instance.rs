@@ -113,12 +113,12 @@ impl Instance {
         }))
     }
 
-    /// Its state, as it is reported to other nodes.
+    /// Returns the state of the view, as it is reported to other nodes.
     pub fn status(&self) -> ViewStatusReply {
         self.status.reply()
     }
 
-    /// Its state, to wait for changes.
+    /// Returns the state of the view, to wait for changes.
     pub fn shared_status(&self) -> &Arc<SharedStatus> {
         &self.status
     }

@@ -14,7 +14,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// The view that reads.
 pub struct Follower {
-    /// It learns the place of each entry, to store it with the entry's changes.
+    /// The store, which learns the place of each entry, to store it with the entry's changes.
     pub store: Store,
     /// The place that the log must have; none if the view has no data.
     pub place: Option<Place>,

@@ -21,7 +21,7 @@ pub struct ViewOptions {
     pub cluster: Name,
     /// What it holds.
     pub serves: Vec<Served>,
-    /// Its directory. It must be this view's alone.
+    /// The directory of the view. It must be this view's alone.
     pub directory: PathBuf,
     /// The newest command format that it reads.
     pub format: u16,
@@ -105,7 +105,7 @@ impl ViewOptions {
 pub struct ClusterContext {
     /// This node.
     pub node: Name,
-    /// Its datacenter, whose views are asked first.
+    /// The datacenter of this node, whose views are asked first.
     pub datacenter: Name,
     /// Connections.
     pub peers: Peers,

@@ -24,7 +24,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(60);
 /// Why a view must be rebuilt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RebuildCause {
-    /// Its data is damaged.
+    /// The view's data is damaged.
     Damaged,
     /// The log node that it follows no longer has the next entry.
     LogTruncated,

@@ -36,7 +36,7 @@ const REPLICAS_WITHIN: Duration = Duration::from_secs(30);
 /// Where a view with old files gets its data from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refill {
-    /// It has gone back.
+    /// The view has gone back.
     Done,
     /// Replicas hold its ranges.
     Replicas,
@@ -53,7 +53,7 @@ struct RollbackPoint {
 }
 
 impl RollbackPoint {
-    /// None unless a recovery has left the old files behind. They can read the versions from `oldest` on, and the log begins at `first`.
+    /// Returns the point to go back to, or none unless a recovery has left the old files behind. These files can read the versions from `oldest` on, and the log begins at `first`.
     fn of(way: Way, oldest: LogIndex, checkpoint: LogIndex, first: LogIndex) -> Option<RollbackPoint> {
         let (index, is_base) = match way {
             Way::GoBack { kept, is_base } => (kept, is_base),

@@ -41,7 +41,7 @@ pub(super) const CLOSING_PAUSE: Duration = Duration::from_millis(50);
 pub struct Lifecycle {
     pub env: Env,
     pub options: ViewOptions,
-    /// None in tests of one view alone: then it reads the log only, and stops when its data is damaged.
+    /// The access to the rest of the cluster; none in tests of one view alone: then the view reads the log only, and stops when its data is damaged.
     pub cluster: Option<ClusterContext>,
     pub status: Arc<SharedStatus>,
     pub service: CurrentService,

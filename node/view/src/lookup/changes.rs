@@ -50,7 +50,7 @@ impl DifferenceLookup {
 /// Counts what each entry has changed.
 pub struct EffectLookup {
     stories: Stories,
-    /// Of the newest entries so far. An entry that was dropped is older than all of these, so it never comes back.
+    /// The effects of the newest entries so far. An entry that was dropped is older than all of these, so it never comes back.
     effects: BTreeMap<LogIndex, EntryEffect>,
     limit: usize,
 }
@@ -86,7 +86,7 @@ struct Story<'a> {
 }
 
 impl Story<'_> {
-    /// None if the fact ends as it began.
+    /// Returns the net change of the fact, or none if the fact ends as it began.
     fn net_change(&self) -> Option<Changed> {
         let &(by, inserted) = self.events.last()?;
         (self.events.len() % 2 == 1).then_some(Changed { fact: self.fact, inserted, by })

@@ -58,7 +58,7 @@ pub struct Lookup {
     limit: u64,
     /// The current one is last.
     plans: Vec<Plan>,
-    /// None before the current pattern is begun.
+    /// The candidates for the current pattern; none before that pattern is begun.
     candidates: Option<Candidates>,
     /// Facts found for the current pattern.
     found: u64,

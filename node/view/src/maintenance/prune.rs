@@ -69,7 +69,7 @@ pub(super) struct Shortening {
 }
 
 impl Shortening {
-    /// None if no database has deleted facts that it could give up.
+    /// Returns the next shortening, or none if no database has deleted facts that it could give up.
     pub fn of(snapshot: &Snapshot) -> Option<Shortening> {
         let applied = snapshot.progress().applied;
         let all =

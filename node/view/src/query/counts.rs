@@ -45,7 +45,7 @@ impl Counts {
     }
 }
 
-/// None if the version is too far behind the snapshot.
+/// Returns what must be added to each counter, or none if the version is too far behind the snapshot.
 fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
     let mut corrections = Corrections::default();
     if data.is_newest() {
@@ -64,7 +64,7 @@ fn corrections(data: &ViewData) -> Result<Option<Corrections>> {
     Ok(Some(corrections))
 }
 
-/// None if the counters of the version are unknown, or if only some named graphs are read, which may have far fewer.
+/// Returns the predicates for a read of some graphs. Returns none if the counters of the version are unknown, or if only some named graphs are read, which may have far fewer.
 pub fn predicates_in(data: &ViewData, graphs: &Graphs) -> Option<Vec<TermId>> {
     let has_corrections = || matches!(data.corrections.get_or_init(|| corrections(data)), Ok(Some(_)));
     (has_counters(data) && !are_named(graphs) && has_corrections()).then(|| predicates(data))
@@ -88,7 +88,7 @@ fn predicates(data: &ViewData) -> Vec<TermId> {
     Vec::from_iter(predicates)
 }
 
-/// None if the counters of the version are unknown, or would not help.
+/// Counts facts with the help of the counters. Returns none if the counters of the version are unknown, or would not help.
 pub fn count<'a>(
     data: &'a ViewData,
     ids: &'a Ids<'a>,

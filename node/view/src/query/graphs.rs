@@ -51,7 +51,7 @@ pub struct Picker {
     keys: HashSet<[Id; 3]>,
     /// The terms of the keys, once a fact without ids has come.
     key_terms: HashSet<[TermId; 3]>,
-    /// None unless graphs are merged.
+    /// The triples that were picked so far; none unless graphs are merged.
     picked: Option<Triples>,
 }
 
@@ -63,7 +63,7 @@ struct Triples {
 }
 
 impl Picker {
-    /// None if it would pick all. With `is_merged`, it picks each triple once.
+    /// Returns a picker, or none if it would pick all facts. With `is_merged`, it picks each triple once.
     pub fn new(read: &Read, is_merged: bool) -> Option<Picker> {
         let given = read.given;
         (is_merged || given != [false; 3]).then(|| Picker {

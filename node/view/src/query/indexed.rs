@@ -127,7 +127,7 @@ struct Lists<'a> {
 }
 
 impl<'a> Lists<'a> {
-    /// None if lists cannot serve.
+    /// Returns the lists for a property, or none if lists cannot serve.
     fn of(data: &'a ViewData, property: Property<'a>) -> Result<Option<Lists<'a>>> {
         let is_whole = data.range.is_none() && data.space != Some(Space::Object) && !data.numbering.has_rest;
         if !is_whole {
@@ -141,7 +141,7 @@ impl<'a> Lists<'a> {
         Ok(Some(Lists { data, route: Route::of_property(property), predicate, inverse: property.inverse }))
     }
 
-    /// None unless they fit into so many bytes, and are worth making for so many keys, or if the query is stopped.
+    /// Builds the lists. Returns none if they do not fit into so many bytes, if they are not worth making for so many keys, or if the query is stopped.
     fn build(&self, keys: usize, bytes_max: usize, control: &Control) -> Result<Option<Cached>> {
         let ViewData { service, numbering, snapshot, at, .. } = self.data;
         let by_layer = self.rows_in(0..numbering.layers.len())?;

@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// Reading a page takes as long as so many rows of a scan.
 const PAGE_ROWS: usize = 256;
 
-/// None if the facts must be read. For listed graphs, that costs only what these graphs cost.
+/// Returns the sizes of the graphs, or none if the facts must be read. For listed graphs, reading costs only what these graphs cost.
 pub fn sizes<'a>(
     data: &'a ViewData,
     ids: &'a Ids<'a>,

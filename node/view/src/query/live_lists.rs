@@ -23,7 +23,7 @@ pub struct Reservation<'a> {
 }
 
 impl LiveLists {
-    /// None if all lists together would then take more than `bytes_max`.
+    /// Reserves memory for lists. Returns none if all lists together would then take more than `bytes_max`.
     pub fn reserve(&self, bytes: usize, bytes_max: usize) -> Option<Reservation<'_>> {
         let mut state = self.state();
         state.made.retain(|lists| lists.strong_count() > 0);

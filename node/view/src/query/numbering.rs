@@ -43,7 +43,7 @@ pub struct Numbered {
     pub first: Id,
     /// A hash of the numbers of this layer and of those before it. With equal hashes, their terms have equal ids.
     pub lineage: u128,
-    /// None if it would not fit into the cache.
+    /// The id for each local id; none if the array would not fit into the cache.
     array: OnceLock<Option<Arc<Array>>>,
 }
 

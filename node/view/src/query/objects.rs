@@ -13,7 +13,7 @@ const SAMPLED_OBJECTS: u64 = 256;
 
 /// The objects that a scan wants. It is a skip scan: from an unwanted object it jumps to the next range, or to the next predicate.
 pub struct WantedObjects {
-    /// Their local ids in one segment. None of the ranges is empty.
+    /// The local ids of the objects in one segment. None of the ranges is empty.
     locals: Vec<Range<Id>>,
 }
 

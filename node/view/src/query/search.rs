@@ -16,7 +16,7 @@ const PAUSE_LITERALS: usize = 256;
 const PAUSE_BYTES: usize = 64 << 20;
 
 impl ViewData {
-    /// Its statistics, or its best hits.
+    /// Returns the statistics of a search, or its best hits.
     pub async fn search_index(&self, search: &Search) -> super::Result<SearchReply> {
         let query =
             Query::of(&search.query, search.index.analyzer).map_err(|error| QueryError::Invalid(error.to_string()))?;

@@ -38,8 +38,7 @@ struct EstimateCache {
 }
 
 impl Estimates {
-    /// Of a pattern in all graphs, or of all facts of a named graph. Its subject is a predicate, and stands for all subjects that have
-    /// it.
+    /// Returns the estimate of a pattern in all graphs, or of all facts of a named graph. The subject of the pattern is a predicate, and stands for all subjects that have it.
     pub fn estimate(&self, snapshot: &Snapshot, pattern: &Pattern) -> Result<Estimate, StorageError> {
         let all = match pattern.graph {
             GraphPattern::Named(graph) if snapshot.has_graph_order() => snapshot.rows_with(Order::Gspo, &[graph])?,

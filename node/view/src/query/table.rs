@@ -29,7 +29,7 @@ pub struct TableReader<'a> {
     /// The keys that are still to be read, as local ids.
     keys: std::vec::IntoIter<[Id; 4]>,
     is_within_key: bool,
-    /// None unless it sweeps.
+    /// The bitmap of the keys; none unless the reader sweeps.
     swept: Option<Bitmap>,
     rows: RowFilter<'a>,
 }
@@ -76,7 +76,7 @@ struct RowFilter<'a> {
     visible: Lifetimes,
     /// All rows of the table were inserted by then.
     are_inserted: bool,
-    /// None for a table of past versions.
+    /// The deleted rows; none for a table of past versions.
     deletions: Option<Deletions>,
     /// When each row of the current block was deleted; empty if all are live.
     deleted: Vec<u64>,
@@ -85,7 +85,7 @@ struct RowFilter<'a> {
 }
 
 impl<'a> TableReader<'a> {
-    /// None if the table certainly has no fact of the route.
+    /// Opens a reader, or returns none if the table certainly has no fact of the route.
     pub fn open(data: &'a ViewData, route: &'a Route<'a>, position: usize, table: Table) -> Result<Option<Self>> {
         let layer = &data.numbering.layers[position].layer;
         let segment = layer.segment();

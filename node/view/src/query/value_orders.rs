@@ -53,7 +53,7 @@ pub async fn all(data: &ViewData, predicate: TermId, hashes: IdRange) -> Result<
     Ok(orders.into_iter().collect())
 }
 
-/// None if it might not fit into the cache.
+/// Returns the order of a predicate's values in a segment, or none if it might not fit into the cache.
 async fn of_segment(
     segment: &Arc<Segment>,
     predicate: Id,

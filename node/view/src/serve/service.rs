@@ -246,7 +246,7 @@ pub fn not_held<'a>(held: &HeldRanges, ids: &'a [TermId]) -> Option<&'a TermId> 
 pub struct CurrentService(Arc<RwLock<Option<ViewService>>>);
 
 impl CurrentService {
-    /// None while there is nothing to answer from.
+    /// Returns the current service, or none while there is nothing to answer from.
     pub fn get(&self) -> Option<ViewService> {
         self.0.read().expect("nothing panics while it holds this").clone()
     }

@@ -127,7 +127,7 @@ impl Log {
         facts.extend(loaded);
     }
 
-    /// It may be dropped.
+    /// Returns a random database, which may be a dropped one.
     fn any(&self, chance: &mut StdRng) -> DatabaseId {
         let all = Vec::from_iter(self.catalog.all());
         all[chance.random_range(0..all.len())].id

@@ -30,7 +30,7 @@ fn predicate() -> TermId {
 /// Which windows of longitudes and latitudes must have an object.
 #[derive(Clone, Copy)]
 enum Extent {
-    /// Those that meet the point, and no others.
+    /// The windows that meet the point, and no others.
     Point([f64; 2]),
     /// At least those that meet the box.
     Box([f64; 4]),

@@ -17,7 +17,7 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Its share of the hash of the verdict state.
+    /// Returns the record's share of the hash of the verdict state.
     pub fn hash(&self) -> SetHash {
         SetHash::of(&codec::encode(&(b"database", self)))
     }

@@ -60,7 +60,7 @@ impl Preamble {
 pub struct Decoded(Command, Vec<TermId>);
 
 impl Decoded {
-    /// None unless the body is such a command. It depends on no state, so any thread may call it at any time.
+    /// Decodes a body, or returns none unless it is a command within the limits of all formats. This function depends on no state, so any thread may call it at any time.
     pub fn of(body: &[u8]) -> Option<Decoded> {
         if Command::has_too_many_triple_terms(body) {
             return None;

@@ -34,7 +34,7 @@ pub struct WrittenFacts {
     pub terms: Vec<Term>,
     /// The ids of the whole term table.
     pub ids: Vec<TermId>,
-    /// Their points.
+    /// The points of the ids.
     pub points: Vec<Point>,
     /// Facts to delete, before the inserts.
     pub deletes: Vec<FactRef>,
@@ -98,7 +98,7 @@ impl WrittenFacts {
 /// A committed transaction of several entries, one that clears graphs, or the drop of a database.
 #[derive(Debug)]
 pub struct CommittedBulk {
-    /// Its id and its database.
+    /// The id and the database of the transaction.
     pub owner: Owner,
     /// The graphs that it clears, before anything else.
     pub clears: Vec<ClearedGraphs>,
@@ -129,7 +129,7 @@ pub struct UnknownFormat {
 /// Why an entry cannot be judged.
 #[derive(Debug, thiserror::Error)]
 pub enum JudgeError {
-    /// It needs a newer program.
+    /// The entry needs a newer program.
     #[error(transparent)]
     UnknownFormat(#[from] UnknownFormat),
     /// A part cannot be read.
@@ -142,10 +142,10 @@ pub enum JudgeError {
         super::parts::joined_bytes_max(BULK_FORMAT) >> 20
     )]
     PartTooLarge,
-    /// It commits parts whose bodies must be read from the log again.
+    /// The entry commits parts whose bodies must be read from the log again.
     #[error("it commits {} parts that are not on the disk", .parts.len())]
     Evicted {
-        /// Their entries.
+        /// The entries of the parts.
         parts: BTreeSet<LogIndex>,
     },
 }

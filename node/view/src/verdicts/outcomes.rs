@@ -7,9 +7,9 @@ use std::collections::VecDeque;
 /// The outcome of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It has no data.
+    /// The entry has no data.
     Skip,
-    /// It has data, and this is the verdict on it.
+    /// The entry has data, and this is the verdict on it.
     Judged(Verdict),
 }
 

@@ -24,9 +24,9 @@ pub trait StoredParts {
 /// The transaction that a part belongs to. The same id in another database is another transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Owner {
-    /// Its id.
+    /// The id of the transaction.
     pub id: TransactionId,
-    /// Its database.
+    /// The database of the transaction.
     pub database: DatabaseId,
 }
 
@@ -106,7 +106,7 @@ impl StagedPart {
         self.stored_bytes == 0
     }
 
-    /// Its share of the hash of the verdict state.
+    /// Returns the part's share of the hash of the verdict state.
     pub fn hash(&self) -> SetHash {
         self.hash
     }
@@ -244,7 +244,7 @@ impl StagedParts {
 /// Whether a large transaction has all its parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Completeness {
-    /// It has.
+    /// The transaction has all its parts.
     Complete {
         /// Whether it may delete facts one by one.
         deletes: bool,

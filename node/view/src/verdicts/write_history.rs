@@ -40,7 +40,7 @@ pub struct Marks {
 }
 
 impl Marks {
-    /// It is later than any index.
+    /// The mark for an unknown commit, which is later than any index.
     pub const UNKNOWN: LogIndex = LogIndex(u64::MAX);
 }
 
@@ -192,7 +192,7 @@ pub struct SlotSet {
 }
 
 impl SlotSet {
-    /// None of the slots of a history.
+    /// Returns an empty set of the slots of a history.
     pub fn new(history: &WriteHistory) -> SlotSet {
         let none = vec![0; history.len().div_ceil(64)];
         SlotSet { words: [none.clone(), none], mask: history.len() as u64 - 1 }

@@ -26,7 +26,7 @@ const NODE: &str = "standby";
 
 pub struct Standby {
     client: Client,
-    /// It is delayed, and the only voter may have stamped entries with a clock that was ahead.
+    /// Whether the standby is delayed, and the only voter may have stamped entries with a clock that was ahead.
     may_wait_for_time: bool,
 }
 

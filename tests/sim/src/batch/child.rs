@@ -121,7 +121,7 @@ pub fn logged() -> Result<Targets> {
     filter.parse().with_context(|| format!("BEAM_LOG={filter} is no filter: write it as in beam=info,beam_view=debug"))
 }
 
-/// None on systems other than Linux.
+/// Returns the peak memory of this process, or none on systems other than Linux.
 fn peak_memory_kib() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?.split_whitespace().next()?.parse().ok()

@@ -26,7 +26,7 @@ pub enum Said {
     Dropped,
     /// At the version, it has the facts that a database had at an earlier one.
     Copied { from: DatabaseName, at: Version },
-    /// It was missing at some time after this version, and up to that of the claim.
+    /// The database was missing at some time after this version, and up to that of the claim.
     Absent { since: Version },
 }
 

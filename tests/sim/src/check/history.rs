@@ -362,7 +362,7 @@ impl Check<'_> {
         }
     }
 
-    /// None if no reader has got the entry, because the run has ended early or a recovery has given the entry up.
+    /// Returns the replay that has a version. Returns none if no reader has got the entry, because the run has ended early or a recovery has given the entry up.
     fn replay_with(&self, version: Version) -> Option<&Replay> {
         self.replays.get(&self.home(version)).filter(|replay| replay.has(version))
     }

@@ -106,7 +106,7 @@ impl Kind {
 
 #[derive(Clone, Debug)]
 pub struct Event {
-    /// Its place among all events of the seed.
+    /// The place of the event among all events of the seed.
     pub number: usize,
     pub kind: Kind,
     /// Since the cluster was first healthy.

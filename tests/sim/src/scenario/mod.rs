@@ -50,7 +50,7 @@ pub struct Scenario {
     /// The only log node and the only view whose stored data faults destroy. More would be a disaster, which is an event of its own.
     pub fragile_log: Name,
     pub fragile_view: Name,
-    /// None if the cluster is not built to survive that.
+    /// When a datacenter is lost; none if the cluster is not built to survive that.
     pub last_loss: Option<LastLoss>,
 }
 

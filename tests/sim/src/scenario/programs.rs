@@ -8,7 +8,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Program {
     pub job: Job,
-    /// Its number among the programs of its job.
+    /// The number of the program among the programs of its job.
     pub number: usize,
     /// The number of its datacenter.
     pub home: usize,

@@ -144,7 +144,7 @@ impl Machine {
         self.segment_disks(site).into_iter().chain(self.log_disk(site).as_deref().cloned()).collect()
     }
 
-    /// It is relative, so that no message of a node depends on where the simulator runs.
+    /// Returns the directory of the view. The path is relative, so that no message of a node depends on where the simulator runs.
     pub fn view_directory(&self) -> PathBuf {
         PathBuf::from(self.name.as_str())
     }

@@ -87,7 +87,7 @@ impl Job {
 pub struct Worker<'a> {
     site: &'a Site,
     name: String,
-    /// It is that of `database`.
+    /// The client for `database`.
     client: Client,
     database: DatabaseName,
     /// The oldest version that its current call may depend on.
@@ -162,7 +162,7 @@ impl<'a> Worker<'a> {
         }
     }
 
-    /// Its current call reads a version, at which its database may have been missing.
+    /// Notes that the worker's current call reads a version, at which its database may have been missing.
     fn depends_on(&self, version: Version) {
         self.since.set(self.since.get().min(Some(version)));
     }

@@ -313,7 +313,7 @@ async fn load(worker: &Worker<'_>) -> bool {
     has_succeeded
 }
 
-/// It succeeds if it is denied. The reader has only the database `default`, so the others may be said not to exist.
+/// Tries an update as a reader, and succeeds if that is denied. The reader has only the database `default`, so the others may be said not to exist.
 async fn trespass(worker: &Worker<'_>) -> bool {
     let (number, change, began) = (next_number(worker), Change::draw_any(&worker.chance), worker.site.recorder.now());
     let (limit, sparql) = (worker.any_limit(), change.sparql(number));

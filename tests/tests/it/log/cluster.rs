@@ -90,7 +90,7 @@ pub struct Cluster {
     pub machines: BTreeMap<String, Machine>,
     pub options: LogOptions,
     authority: Authority,
-    /// It has the round trips between datacenters.
+    /// The topology, which has the round trips between datacenters.
     topology: Topology,
     /// Datacenter and address of every host, clients included.
     hosts: Vec<(String, SocketAddr)>,

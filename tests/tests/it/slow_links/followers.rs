@@ -40,7 +40,7 @@ fn a_follower_that_has_paused_catches_up_during_a_load() {
     });
 }
 
-/// Its view reads from another datacenter meanwhile, and would go on to take a third of the leader's uplink.
+/// The follower's view reads from another datacenter during the pause, and would go on to take a third of the leader's uplink.
 #[test]
 fn views_return_to_a_follower_that_has_paused() {
     run(22, async |site| {

@@ -26,7 +26,7 @@ struct Site {
     cluster: SimCluster,
     env: Env,
     log: RemoteLog,
-    /// They fail over to other datacenters.
+    /// The clients, which fail over to other datacenters.
     clients: BTreeMap<Name, Client>,
 }
 

@@ -15,7 +15,7 @@ const BYTES: usize = BATCHES as usize * BATCH_BYTES;
 /// What some work of [`BYTES`] has cost.
 #[derive(Debug)]
 struct Cost {
-    /// Its time, as a multiple of the time of its bytes at 20 Mbit/s.
+    /// The time of the work, as a multiple of the time of its bytes at 20 Mbit/s.
     time: f64,
     slowest_small_call: Duration,
 }

@@ -27,7 +27,7 @@ pub struct Emulation<P> {
 
 struct Shared<P> {
     began: Instant,
-    /// None for addresses outside of this WAN.
+    /// Gives the place of an address; none for addresses outside of this WAN.
     place: Box<dyn Fn(SocketAddr) -> Option<P> + Send + Sync>,
     link: LinkBetween<P>,
     state: Mutex<State<P>>,

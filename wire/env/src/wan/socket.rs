@@ -38,7 +38,7 @@ pub struct Datagrams {
     sent: DelayedTransmit,
 }
 
-/// None once the socket was closed. Closing waits for what is being sent, so that the port is free afterwards.
+/// The socket; none once it was closed. Closing waits for what is being sent, so that the port is free afterwards.
 type OpenSocket = Arc<RwLock<Option<Arc<dyn AsyncUdpSocket>>>>;
 
 impl Datagrams {

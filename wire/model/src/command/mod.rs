@@ -160,7 +160,7 @@ pub struct FactRef {
 /// The outcome of a transaction. Every view computes the same one, from the log alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Verdict {
-    /// It was applied.
+    /// The transaction was applied.
     Committed,
     /// Data that it read was written after its read index. A hash collision can also cause this.
     Conflict {
@@ -172,9 +172,9 @@ pub enum Verdict {
         /// The index of that transaction.
         of: LogIndex,
     },
-    /// Its id is older than the window in which ids are known.
+    /// The transaction's id is older than the window in which ids are known.
     Expired,
-    /// It is invalid.
+    /// The transaction is invalid.
     Rejected(Rejection),
 }
 
@@ -183,13 +183,13 @@ pub enum Verdict {
 pub enum Rejection {
     /// The body is not a valid command.
     Malformed,
-    /// It uses a newer command format than the one in force at its index.
+    /// The entry uses a newer command format than the one in force at its index.
     FormatNotInForce,
-    /// It is of another epoch.
+    /// The entry is of another epoch.
     WrongEpoch,
-    /// Its id was created at or after its own index: ahead of the log.
+    /// The entry's id was created at or after its own index: ahead of the log.
     BornAhead,
-    /// Its read index is at or after its own index: ahead of the log.
+    /// The entry's read index is at or after its own index: ahead of the log.
     ReadAhead,
     /// The log has no genesis entry yet.
     BeforeGenesis,
@@ -197,7 +197,7 @@ pub enum Rejection {
     SecondGenesis,
     /// A part that it names is not in the log, has expired, or belongs to another transaction.
     PartMissing,
-    /// Its [`Fence`] does not admit it, or the catalog of databases does not. Nothing else stands against it.
+    /// The entry's [`Fence`] does not admit it, or the catalogue of databases does not. Nothing else stands against it.
     Fenced,
 }
 

@@ -26,12 +26,12 @@ pub struct Release {
 }
 
 impl Release {
-    /// None if the body is no release.
+    /// Decodes a release, or returns none if the body is not one.
     pub fn of(body: &[u8]) -> Option<Release> {
         codec::decode(bare(body).strip_prefix(&HEAD)?).ok()
     }
 
-    /// Its body, without a stamp and an envelope.
+    /// Returns the body of the release, without a stamp and an envelope.
     pub fn body(self) -> Bytes {
         [&HEAD[..], &codec::encode(&self)].concat().into()
     }

@@ -25,7 +25,7 @@ const OUTSIDE_OF_PARTS: &str = "bytes of a fact outside of a part";
 pub struct TooLarge {
     /// The measured quantity, such as "bytes" or "inserted facts".
     pub what: &'static str,
-    /// Its value.
+    /// The value of the measured quantity.
     pub count: usize,
     /// The limit.
     pub max: usize,

@@ -39,9 +39,9 @@ pub struct Stamp {
 /// What keeps a transaction from committing under other SHACL shapes than those that it was validated with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fence {
-    /// It was validated with the shapes at this index. Views reject it if a marked transaction was committed later.
+    /// The transaction was validated with the shapes at this index. Views reject it if a marked transaction was committed later.
     pub checked_at: LogIndex,
-    /// It may change the shapes.
+    /// Whether the transaction may change the shapes.
     pub is_marked: bool,
 }
 
@@ -49,7 +49,7 @@ impl Fence {
     /// A transaction with this fence is never committed. Its verdict shows whether anything else stands against it.
     pub const NEVER: Fence = Fence { checked_at: LogIndex(u64::MAX), is_marked: false };
 
-    /// That of a body; the default if it has none.
+    /// Returns the fence of a body, or the default if it has none.
     pub fn of(body: &[u8]) -> Fence {
         Some(body)
             .filter(|body| body.starts_with(&FENCED_HEAD))

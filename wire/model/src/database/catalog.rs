@@ -14,9 +14,9 @@ pub const DROPS_KEPT: usize = 1000;
 /// A database, from its creation to its drop.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Database {
-    /// Its id.
+    /// The id of the database.
     pub id: DatabaseId,
-    /// Its name.
+    /// The name of the database.
     pub name: DatabaseName,
     /// The entry that has created it; 0 for `default`.
     pub created: LogIndex,

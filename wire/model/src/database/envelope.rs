@@ -92,7 +92,7 @@ pub enum Erasure {
 }
 
 impl Erasure {
-    /// None if the body is no erasure.
+    /// Decodes an erasure, or returns none if the body is not one.
     pub fn of(body: &[u8]) -> Option<Erasure> {
         match split(body) {
             Some((Envelope::In(id), ERASURE)) => Some(Erasure::Only(id)),

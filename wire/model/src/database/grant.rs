@@ -75,7 +75,7 @@ impl fmt::Display for Grant {
 pub struct Principal {
     /// The node or client.
     pub identity: Identity,
-    /// Its databases. A node has all.
+    /// The databases that the holder may use. A node has all.
     pub grant: Grant,
 }
 

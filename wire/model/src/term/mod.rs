@@ -84,7 +84,7 @@ pub enum TermError {
     Place {
         /// The kind of term.
         found: &'static str,
-        /// Its position.
+        /// The position of the term.
         place: &'static str,
     },
     /// Triple terms are nested deeper than [`DEPTH_MAX`].

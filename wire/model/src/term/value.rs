@@ -4,7 +4,7 @@ use super::Family;
 use super::id::*;
 use super::inline::{DAY_SECONDS, DECIMAL_DIGITS, DECIMAL_LIMIT, PLAIN, SCIENTIFIC, date_of, days_since_1970, padded};
 
-/// It is added to the minutes of a time zone, so that 0 can stand for none.
+/// The bias that is added to the minutes of a time zone, so that 0 can stand for none.
 const ZONE_BIAS: i16 = 841;
 
 /// The inverse of each power of five, modulo 2^128. Multiplying by it divides exactly, and is much faster than a division.

@@ -24,7 +24,7 @@ pub enum Change {
     Add {
         /// The node. It must be running, with a log that is empty or of this cluster and epoch.
         node: Name,
-        /// Its datacenter, as in its certificate.
+        /// The datacenter of the node, as in its certificate.
         datacenter: Name,
     },
     /// Promotes learners to voters, all at once.
@@ -65,7 +65,7 @@ pub enum Change {
 pub struct MemberName {
     /// The node.
     pub node: Name,
-    /// Its Raft id; none for all ids of the node.
+    /// The Raft id of the member; none for all ids of the node.
     pub raft_id: Option<u64>,
 }
 

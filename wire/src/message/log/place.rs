@@ -22,9 +22,9 @@ impl fmt::Display for LogIdentity {
 /// The leader that appended an entry. One term can have several leaders, which are ordered by their Raft ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LeaderId {
-    /// Its term.
+    /// The term of the leader.
     pub term: u64,
-    /// Its Raft id.
+    /// The Raft id of the leader.
     pub raft_id: u64,
 }
 
@@ -32,7 +32,7 @@ pub struct LeaderId {
 /// leaderships with the same [`LeaderId`], which only disks that were put back can cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposed {
-    /// Its index.
+    /// The index of the entry.
     pub index: LogIndex,
     /// As in its origin.
     pub boot: u64,
@@ -41,7 +41,7 @@ pub struct Proposed {
 }
 
 impl Proposed {
-    /// None for an entry without data.
+    /// Identifies an entry with data. Returns none for an entry without data.
     pub fn of(index: LogIndex, entry: &Entry) -> Option<Proposed> {
         match entry {
             Entry::Skip => None,
@@ -55,7 +55,7 @@ impl Proposed {
 pub struct Place {
     /// The log that the entry came from.
     pub log: Option<LogIdentity>,
-    /// Its epoch and index.
+    /// The epoch and index of the entry.
     pub version: Version,
     /// The leader that appended it.
     pub leader: Option<LeaderId>,
@@ -138,9 +138,9 @@ pub struct LogFollow {
 pub struct Followed {
     /// The entries.
     pub entries: Entries,
-    /// None until the log node knows it. A frame follows when it does.
+    /// The identity of the log; none until the log node knows it. A frame follows when it does.
     pub log: Option<LogIdentity>,
-    /// None without entries.
+    /// The leader of the entries; none without entries.
     pub leader: Option<LeaderId>,
 }
 
@@ -171,13 +171,13 @@ pub struct LogProve {
 pub struct LogProveReply {
     /// The node's Raft id.
     pub raft_id: u64,
-    /// None until the cluster is initialized.
+    /// The epoch; none until the cluster is initialised.
     pub epoch: Option<Epoch>,
     /// The start of each epoch but the first, in order.
     pub epochs: Vec<EpochStart>,
     /// The lowest index that can be read.
     pub first: LogIndex,
-    /// None until the node knows it.
+    /// The lineage of the log; none until the node knows it.
     pub lineage: Option<Lineage>,
     /// The leader of its last entry. Logs are ranked by this, then by their length.
     pub last_leader: Option<LeaderId>,
@@ -192,7 +192,7 @@ call!(LogProve -> LogProveReply);
 /// Where a log comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// Its identity.
+    /// The identity of the log.
     pub log: LogIdentity,
     /// The newest recovery that continued from views.
     pub base: Option<Base>,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// Returns what a log node can contribute to a recovery, and gives it its part in the recovery plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRecover {
-    /// Its part in the plan, if it has one. The node stores it durably before it answers, then restarts and executes it.
+    /// The node's part in the plan, if it has one. The node stores it durably before it answers, then restarts and executes it.
     pub order: Option<RecoverOrder>,
 }
 
@@ -85,7 +85,7 @@ impl std::fmt::Display for LogEnd {
 /// What a log node can contribute to a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRecoverReply {
-    /// Its status.
+    /// The status of the log node.
     pub status: LogStatusReply,
     /// The Raft ids of the voters, as it knows them. During a membership change there are two sets, and a decision needs a
     /// majority of each.

@@ -12,9 +12,9 @@ pub struct LogInfo;
 pub struct LogInfoReply {
     /// The node that answers.
     pub node: Name,
-    /// Its Raft id. A node with an empty disk draws a new one, so that a node that lost its data never votes under its old id.
+    /// The Raft id of the node. A node with an empty disk draws a new one, so that a node that lost its data never votes under its old id.
     pub raft_id: u64,
-    /// None until the cluster is initialized.
+    /// The epoch; none until the cluster is initialised.
     pub epoch: Option<Epoch>,
     /// The lowest index that can be read.
     pub first: LogIndex,
@@ -37,9 +37,9 @@ pub struct LogInfoReply {
 pub struct Member {
     /// The node.
     pub node: Name,
-    /// Its datacenter.
+    /// The datacenter of the member.
     pub datacenter: Name,
-    /// Its Raft id.
+    /// The Raft id of the member.
     pub raft_id: u64,
     /// True for a voter, false for a learner.
     pub voter: bool,

@@ -16,7 +16,7 @@ pub struct LogWitness {
 /// What a log node must never forget. Under one Raft id, neither field ever falls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promised {
-    /// Its newest vote: the term, and the Raft id that it voted for.
+    /// The node's newest vote: the term, and the Raft id that it voted for.
     pub vote: Option<(u64, u64)>,
     /// The newest committed entry on its disk.
     pub committed: Option<LogIndex>,

@@ -64,7 +64,7 @@ pub struct CopiedFact {
 /// An entry of the term dictionary.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CopiedTerm {
-    /// Its id.
+    /// The id of the term.
     pub id: TermId,
     /// The term, encoded with postcard.
     pub text: Bytes,

@@ -16,7 +16,7 @@ pub struct ViewErase {
 /// What the views of a node have after a [`ViewErase`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Erased {
-    /// They need the log after this index.
+    /// The views need the log after this index.
     pub needs_log_after: LogIndex,
     /// One of them keeps terms that the facts of other partitions may have.
     pub has_pins: bool,

@@ -84,7 +84,7 @@ pub struct ViewBlock {
 /// A block of a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileBlock {
-    /// Its content.
+    /// The content of the block.
     pub bytes: Bytes,
 }
 

@@ -42,13 +42,13 @@ pub struct ViewInstancesReply {
 /// One of the views of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Instance {
-    /// Its number on this node.
+    /// The number of the view on this node.
     pub number: u64,
-    /// Its status.
+    /// The status of the view.
     pub status: ViewStatusReply,
     /// While it copies data from another replica and then counts it: records processed so far. None otherwise.
     pub copied: Option<u64>,
-    /// Its size on disk in bytes, if known; none in replies to watchers.
+    /// The size of the view on disk in bytes, if known; none in replies to watchers.
     pub disk_bytes: Option<u64>,
 }
 
@@ -71,7 +71,7 @@ call!(ViewHold -> ViewInstancesReply);
 /// is serving.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewDrop {
-    /// Its ranges. They identify the view, so that a view which has replaced it meanwhile is not removed.
+    /// The ranges of the view. They identify the view, so that a view which has replaced it meanwhile is not removed.
     pub serves: Vec<Served>,
 }
 

@@ -11,7 +11,7 @@ pub struct ViewPlaces;
 /// Where a view stands.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewPlace {
-    /// Its status.
+    /// The status of the view.
     pub status: ViewStatusReply,
     /// The last entry that it has applied; none unless it has intact data.
     pub place: Option<Place>,
@@ -22,12 +22,12 @@ pub struct ViewPlace {
 /// How far a view is with going back to an earlier version. Of the views of one range, only one does so: the others copy from it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rollback {
-    /// It need not go back, or cannot.
+    /// The view need not go back, or cannot.
     #[default]
     No,
-    /// It could, and waits for its turn.
+    /// The view could go back, and waits for its turn.
     Able,
-    /// It does, and does not serve yet.
+    /// The view is going back, and does not serve yet.
     Begun,
 }
 

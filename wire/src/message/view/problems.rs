@@ -17,26 +17,26 @@ pub struct ViewProblemsReply {
 /// Why a view applies no entries. If it still answers, it reports [`Draining`](super::ViewState::Draining).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ViewProblem {
-    /// It cannot apply an entry, and serves the version before.
+    /// The view cannot apply an entry, and serves the version before.
     CannotApply {
         /// The entry.
         index: LogIndex,
         /// What happens when it is applied.
         why: String,
     },
-    /// Its disk is full. It continues by itself once there is free space.
+    /// The view's disk is full. The view continues by itself once there is free space.
     DiskFull,
-    /// Its files cannot be opened, read or written. It tries again by itself.
+    /// The view's files cannot be opened, read or written. The view tries again by itself.
     DiskFailed {
         /// The error.
         why: String,
     },
-    /// Its data comes from another log than the one that the log nodes have.
+    /// The view's data comes from another log than the one that the log nodes have.
     OtherLog {
         /// How the two differ.
         why: String,
     },
-    /// It has applied entries that the log no longer has.
+    /// The view has applied entries that the log no longer has.
     Diverged {
         /// Where the two part.
         why: String,

@@ -41,7 +41,7 @@ pub struct RangeChecksum {
     pub served: Served,
     /// The number of facts or terms.
     pub count: u64,
-    /// Their hash.
+    /// The hash of the facts or terms.
     pub sum: SetHash,
 }
 

@@ -62,7 +62,7 @@ impl Callee {
 }
 
 impl Peers {
-    /// None if a new peer is another node.
+    /// Returns a new peer as a neighbour in this process, or none if it is another node.
     pub(super) fn neighbour(&self, peer: &Peer) -> Option<Arc<Neighbour>> {
         let own_node = self.inner.state().own_node.clone();
         let pool = own_node.map_or_else(|| Some(self.inner.clone()), |node| node.get())?;

@@ -15,7 +15,7 @@ pub trait Client: ObjectStore + PaginatedListStore {}
 
 impl<T: ObjectStore + PaginatedListStore> Client for T {}
 
-/// It sends no request.
+/// Builds the client for a bucket, without sending a request.
 pub fn build(provider: Provider, bucket: &str, settings: &Settings) -> Result<Box<dyn Client>, String> {
     // It fails only if there is a provider already.
     drop(rustls::crypto::ring::default_provider().install_default());

@@ -40,12 +40,12 @@ pub struct Point {
     pub run: Run,
     /// The newest base at or before it.
     pub base: BaseName,
-    /// Its last entry.
+    /// The last entry of the version.
     pub index: LogIndex,
 }
 
 impl Point {
-    /// Its version.
+    /// Returns the version of the point.
     pub fn version(&self) -> Version {
         Version { epoch: self.record.epoch(), index: self.index }
     }

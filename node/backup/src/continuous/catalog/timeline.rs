@@ -127,12 +127,12 @@ impl Timeline {
 }
 
 impl Run {
-    /// Its first entry.
+    /// Returns the first entry of the run.
     pub fn first(&self) -> LogIndex {
         self.spans[0].first
     }
 
-    /// Its last entry.
+    /// Returns the last entry of the run.
     pub fn last(&self) -> LogIndex {
         self.spans[self.spans.len() - 1].last
     }
@@ -159,7 +159,7 @@ impl Span {
         if self.last == self.chunk.last { self.chunk.mark_after() } else { EntryHash::UNKNOWN }
     }
 
-    /// Its newest time, if the chunk's name shows that.
+    /// Returns the newest time of the span, if the chunk's name shows that.
     pub(crate) fn latest(&self) -> Option<Timestamp> {
         self.chunk.time.filter(|_| self.last == self.chunk.last)
     }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// The times that are kept on either side of the views' version. After a crash, views are a few versions back.
 const TIMES_KEPT: usize = 8;
 
-/// Its fields are the format of [`standby_file`].
+/// The end of a standby's log. Its fields are the format of [`standby_file`].
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
     pub log: LogIdentity,

@@ -44,7 +44,7 @@ pub struct GatewayAddress {
     /// The URL of the database. Its path ends with a slash.
     pub(super) url: Url,
     pub(super) token: Option<String>,
-    /// None for those of the system.
+    /// The trusted certificate authorities; none for those of the system.
     pub(super) authorities: Option<Vec<Certificate>>,
 }
 

@@ -12,7 +12,7 @@ const GATEWAY_UNAVAILABLE: [&str; 3] = ["too_many_requests", "request_timeout", 
 
 /// A request without a successful response.
 pub struct Failure {
-    /// None if no response has arrived.
+    /// The status of the response; none if no response has arrived.
     pub status: Option<StatusCode>,
     /// Whether a write may be committed all the same.
     pub is_outcome_unknown: bool,

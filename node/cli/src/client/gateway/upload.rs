@@ -39,10 +39,10 @@ pub struct Upload<'a> {
     boundary: String,
     /// The facts that have not been compressed yet.
     text: Vec<u8>,
-    /// It writes to the bytes that have not been sent yet.
+    /// The encoder, which writes to the bytes that have not been sent yet.
     encoder: zstd::Encoder<'static, Vec<u8>>,
     facts: u64,
-    /// None ends the body.
+    /// The channel for the chunks of the body. Sending none ends the body.
     chunks: Sender<Option<Vec<u8>>>,
     response: LocalBoxFuture<'a, Result<Response, Failure>>,
 }

@@ -50,7 +50,7 @@ pub struct RestoreArgs {
 pub struct Restoring {
     data: PathBuf,
     whole: PathBuf,
-    /// Its path until then.
+    /// The path of the directory until it is complete.
     pub unfinished: PathBuf,
 }
 

@@ -14,7 +14,7 @@ pub struct Databases {
 }
 
 impl Databases {
-    /// None without these options.
+    /// Returns the databases that these options grant, or none without these options.
     pub fn grant(&self) -> Option<Grant> {
         if self.all_databases {
             return Some(Grant::All);

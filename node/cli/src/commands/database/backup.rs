@@ -34,7 +34,7 @@ impl FromBackup {
         self.from.is_some()
     }
 
-    /// None if the source is in the cluster.
+    /// Opens the bucket of the backup. Returns none if the source is in the cluster.
     pub fn open(&self) -> Result<Option<Bucket>> {
         self.from.as_deref().map(|url| self.bucket.open(url)).transpose()
     }

@@ -56,7 +56,7 @@ impl ValueEnum for Format {
 
 /// Where an export goes. Dropping it, or its writers, removes what is unfinished.
 pub enum ExportOutput {
-    /// None once its writer is taken.
+    /// The output for RDF; none once its writer is taken.
     Rdf(Option<Box<Quads<Output>>>),
     Parquet(ParquetDirectory),
 }

@@ -52,9 +52,9 @@ struct InFiles {
 
 /// The facts of both sides.
 struct Facts {
-    /// Those that are compared as they are.
+    /// The facts that are compared as they are.
     exact: Changes,
-    /// Those with blank nodes: of the files, and of the database.
+    /// The facts with blank nodes: those of the files, and those of the database.
     blank: [(BlankFacts, Changes); 2],
     in_database: u64,
     /// The form in which both sides are compared.

@@ -18,7 +18,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// It lies in the directory of the node, so that it is moved and deleted with the data that it describes.
+/// The file with the state. It lies in the directory of the node, so that it is moved and deleted with the data that it describes.
 const FILE: &str = "serve.json";
 
 /// See the top of this file.
@@ -92,7 +92,7 @@ impl State {
         self.loaded.iter().any(|source| Path::new(&source.name).starts_with(&name))
     }
 
-    /// Those of these files that were never loaded. It reports the others. It reads all that may have changed, so it blocks.
+    /// Returns those of these files that were never loaded, and reports the others. It reads all that may have changed, so it blocks.
     pub fn unloaded(&self, files: Vec<PathBuf>) -> Result<Vec<(PathBuf, Source)>> {
         let (mut unloaded, mut unchanged) = (Vec::new(), 0);
         let by_name = BTreeMap::from_iter(self.loaded.iter().rev().map(|source| (&source.name, source)));

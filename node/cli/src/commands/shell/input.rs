@@ -12,7 +12,7 @@ use beam_engine::words::{PROLOGUE, QUERIES, UPDATES};
 pub struct Input {
     /// Counted from 1.
     pub line: usize,
-    /// Its content.
+    /// The content of the input.
     pub what: What,
 }
 
@@ -48,7 +48,7 @@ struct State {
     string: Option<u8>,
     /// The last byte outside of comments and blanks, and where it is; none if there was nothing.
     last: Option<(usize, u8)>,
-    /// It has had a group: `{ … }`.
+    /// The statement has had a group: `{ … }`.
     group: bool,
 }
 
@@ -130,7 +130,7 @@ impl Splitter {
 pub enum Enter {
     /// The text is complete.
     Run,
-    /// It has one line without a group, such as `CLEAR ALL`: it is complete if this statement can be parsed.
+    /// The text has one line without a group, such as `CLEAR ALL`: it is complete if this statement can be parsed.
     RunIfValid(String),
     /// Another line follows.
     Continue,

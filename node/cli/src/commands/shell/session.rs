@@ -22,7 +22,7 @@ use tokio::time::Instant;
 pub struct Session {
     pub(super) client: Client,
     pub(super) connection: DatabaseConnection,
-    /// None chooses by the kind of result.
+    /// The format of results; none chooses by the kind of result.
     pub(super) format: Option<Format>,
     pub(super) visible: Visible,
     pub(super) timing: bool,
@@ -44,7 +44,7 @@ pub enum Flow {
     Next,
     /// Nothing: the shell ends.
     Quit,
-    /// It was stopped by Ctrl-C.
+    /// The statement or command was stopped by Ctrl-C.
     Cancelled,
 }
 

@@ -9,7 +9,7 @@ pub struct DatabaseOptions {
     /// A database in which it has its rights; may be repeated. By default an admin has all, and others have `default`
     #[arg(long = "database", value_name = "NAME")]
     databases: Vec<DatabaseName>,
-    /// It has its rights in all databases, also in later ones
+    /// The token has its rights in all databases, also in later ones
     #[arg(long, conflicts_with = "databases")]
     all_databases: bool,
 }

@@ -31,7 +31,7 @@ impl Log<'_> {
         self.authority.is_some_and(|authority| authority.leader.as_ref() == Some(node))
     }
 
-    /// None if the remedy of another finding comes first. Logs are rebuilt one at a time, and a recovery is the last resort.
+    /// Returns the remedy for a node's damaged log, or none if the remedy of another finding comes first. Logs are rebuilt one at a time, and a recovery is the last resort.
     pub(super) fn remedy_for_damage(&self, node: &Name) -> Option<Remedy> {
         let mut damaged: Vec<&Name> = self.names().filter(|node| self.is_damaged(node)).collect();
         // Stopping a node that no longer votes costs nothing.

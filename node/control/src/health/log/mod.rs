@@ -31,17 +31,17 @@ pub(super) struct Log<'a> {
 /// What a log node is to the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It does not respond.
+    /// The node does not respond.
     Silent,
-    /// Its log is of another epoch.
+    /// The node's log is of another epoch.
     Superseded,
-    /// It is listed as a voter, but its disk is empty, or an older copy.
+    /// The node is listed as a voter, but its disk is empty, or an older copy.
     LostDisk,
-    /// It votes.
+    /// The node votes.
     Voter,
-    /// It receives entries, and does not vote.
+    /// The node receives entries, and does not vote.
     Learner,
-    /// It is not listed.
+    /// The node is not listed.
     Outsider,
 }
 
@@ -156,7 +156,7 @@ impl<'a> Log<'a> {
         }
     }
 
-    /// None if no log node responds, or the log is not initialized.
+    /// Counts the voters, and those that respond. Returns none if no log node responds, or the log is not initialised.
     fn quorum(&self) -> Option<Quorum> {
         let voters = self.voting();
         let responding = voters.iter().filter(|voter| self.standing(&voter.node) == Standing::Voter).count();

@@ -384,7 +384,7 @@ impl Row {
         self.terms.push(Some(term));
     }
 
-    /// None if the row is empty.
+    /// Turns the row into an element that joins its values. Returns none if the row is empty.
     fn into_element(self) -> Option<Element> {
         let Row { variables, terms } = self;
         (!terms.is_empty()).then_some(Element::Join(Pattern::Values(Values { variables, rows: 1, cells: terms })))

@@ -121,7 +121,7 @@ impl<'a> Matches<'a> {
     }
 }
 
-/// Its subject, predicate and object, if they are three different variables.
+/// Returns the subject, predicate and object of a triple pattern, if they are three different variables.
 fn three_variables(triple: &TriplePattern) -> Option<[&Variable; 3]> {
     match (&triple.subject, &triple.predicate, &triple.object) {
         (TermPattern::Variable(s), Name::Variable(p), TermPattern::Variable(o)) if s != p && p != o && s != o => {

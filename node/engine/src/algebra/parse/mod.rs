@@ -37,7 +37,7 @@ pub struct Query {
     /// Whether it has SERVICE.
     pub calls_out: bool,
     pub(crate) algebra: algebra::Query,
-    /// Its FROM asks for stated facts only, as in GraphDB.
+    /// The query's FROM asks for stated facts only, as in GraphDB.
     pub(crate) is_explicit: bool,
     /// The hash of the text, the base and the bindings. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
     pub(crate) hash: blake3::Hash,
@@ -47,7 +47,7 @@ pub struct Query {
 }
 
 impl Query {
-    /// Its algebra, with the memory that this takes.
+    /// Returns the algebra of the query, with the memory that this takes.
     pub fn into_algebra(self) -> (algebra::Query, Footprint) {
         (self.algebra, self.footprint)
     }

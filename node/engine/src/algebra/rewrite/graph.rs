@@ -77,7 +77,7 @@ struct Usage {
     is_bound: bool,
 }
 
-/// None if the pattern may have another result when the variable is bound to the graph from the start.
+/// Returns what a pattern does with the variable of its graph. Returns none if the pattern may have another result when the variable is bound to the graph from the start.
 fn usage(pattern: &Pattern, graph: &Variable) -> Option<Usage> {
     match pattern {
         Pattern::Triples(_) | Pattern::Path(_) => {

@@ -17,7 +17,7 @@ const DEFAULT_GRAPHS: [&str; 3] = [
 ];
 
 enum Meaning {
-    /// It stands for these graphs. A switch for something that Beam never does stands for none.
+    /// The special graph stands for these graphs. A switch for something that Beam never does stands for none.
     Graphs(&'static [&'static str]),
     StatedFacts,
     /// What to do instead.

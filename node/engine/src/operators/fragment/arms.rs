@@ -163,7 +163,7 @@ impl<'p, 'a> Builder<'p, 'a> {
         }
     }
 
-    /// None unless the group has only patterns, and filters that need no texts. Most texts are on other views.
+    /// Returns a group as a part of a fragment, or none unless the group has only patterns, and filters that need no texts. Most texts are on other views.
     fn nested(&self, group: &'a Join, may_filter: bool) -> Option<Nested<'a>> {
         let mut nested = Nested::default();
         let mut certain = self.star.certain.clone();

@@ -50,7 +50,7 @@ enum Overflow {
 /// The variables of the rows that views send.
 struct Columns {
     returned: Vec<Var>,
-    /// Those that follow in decided rows, and in undecided ones.
+    /// The variables that follow in decided rows (`partials`), and in undecided ones (`rechecked`).
     partials: Vec<Var>,
     rechecked: Vec<Var>,
     is_counted: bool,
@@ -80,7 +80,7 @@ enum Reply {
 impl Page for Reply {}
 
 impl<'a> Star<'a> {
-    /// Its situation for so many rows, without a table.
+    /// Returns the situation of the star for so many rows, without a table.
     pub fn situation(&self, cx: Cx<'_>, bound: &Bits, rows: usize) -> Situation {
         let of_first = Situation::of(cx, self.first, bound, rows, &self.vars);
         // Only what has keys can have a table, which must have all rows.
@@ -133,7 +133,7 @@ impl<'a> Star<'a> {
         })
     }
 
-    /// Those of the needed variables that its rows have.
+    /// Returns the needed variables that the star's rows have.
     fn provides(&self, needed: &Bits) -> Bits {
         let own = &self.vars.with(WEIGHT) | &self.partials.iter().map(|partial| partial.var).collect();
         needed & &own
@@ -194,7 +194,7 @@ impl<'a> Star<'a> {
         })
     }
 
-    /// Of its terms for a variable. None if they are too many for a request.
+    /// Builds a Bloom filter of the star's terms for a variable. Returns none if they are too many for a request.
     async fn semi_join_filter(&self, cx: Cx<'a>, var: Var) -> Result<Option<Bytes>> {
         let mut rows = self.clone().matches(cx, Batch::of(1), Bits::from_iter([WEIGHT, var]));
         let ids_max = cx.sizes().get(Size::FragmentIds);

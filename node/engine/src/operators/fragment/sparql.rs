@@ -105,7 +105,7 @@ impl FragmentText {
     }
 }
 
-/// None if the expression is too large to be sent with each request.
+/// Returns an expression in SPARQL, or none if it is too large to be sent with each request.
 pub fn filter_text(
     condition: &Expression,
     now: Option<&Literal>,

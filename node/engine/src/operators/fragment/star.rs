@@ -41,20 +41,20 @@ pub struct Star<'a> {
     pub(super) certain: Bits,
     /// The steps of the star after its first pattern, in an order in which they can run.
     pub(super) further: Vec<&'a JoinStep>,
-    /// Its steps with expressions, in an order in which they can run. Running one again for a row changes nothing.
+    /// The star's steps with expressions, in an order in which they can run. Running one again for a row changes nothing.
     pub(super) expressions: Vec<&'a JoinStep>,
     pub(super) partials: Vec<&'a Partial>,
     pub(super) filters: Vec<SemiJoin<'a>>,
     /// No more rows are needed, or only the first in the order of its text.
     pub(super) limit: Option<usize>,
     pub(super) is_sorted: bool,
-    /// Its first rows may be enough.
+    /// The first rows of the star may be enough.
     pub(super) begins_small: bool,
-    /// It does not matter how often a row comes.
+    /// The number of times that a row comes does not matter.
     pub(super) is_set: bool,
-    /// Its reader stops early if the rows of a centre are a product, so views must not send all of those at once.
+    /// The star's reader stops early if the rows of a centre are a product, so views must not send all of those at once.
     pub(super) may_be_product: bool,
-    /// Of so many first rows, only the number is needed.
+    /// The number of first rows that only need to be counted.
     pub(super) skipped: usize,
     /// The rows that are expected for a key.
     pub(super) fanout: f64,

@@ -153,7 +153,7 @@ impl Search<'_> {
         Ok(entry.log == log && (are_within || entry.at == self.at))
     }
 
-    /// None in a view.
+    /// Asks the views when some access paths were last written. Returns none in a view.
     async fn last_write(&self, paths: &[u64], clears: Clears) -> Result<Option<LastWrite>> {
         let Some(views) = self.data.fragments() else { return Ok(None) };
         Ok(Some(views.last_write(ViewLastWrite { at: self.at, paths: paths.to_vec() }, clears).await?))

@@ -96,7 +96,7 @@ impl Morsel {
 /// Rows that a join takes a portion at a time.
 pub struct Supply<'a> {
     rest: Rest,
-    /// None unless the ids of the rows are released on the way.
+    /// The releaser of the rows' ids; none unless they are released on the way.
     pub releaser: Option<Releaser<'a>>,
     /// See [`Morsel::first_of`].
     first_of: Option<usize>,

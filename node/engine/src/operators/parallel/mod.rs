@@ -222,7 +222,7 @@ impl Lessons {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Ids {
     Kept,
-    /// It may [release](crate::context::release) them as soon as it is asked for the next batch.
+    /// The source may [release](crate::context::release) the ids as soon as it is asked for the next batch.
     Released,
 }
 

@@ -144,7 +144,7 @@ enum Shift {
 }
 
 struct Slot<'a, T> {
-    /// None while a thread polls the task, and after its end.
+    /// The task; none while a thread polls it, and after its end.
     task: Option<Outputs<'a, T>>,
     size: Size,
     progress: Progress,
@@ -272,11 +272,11 @@ impl<'a, T: Output> Queue<'a, T> {
 
 struct Leader<'a, T, U> {
     queue: Arc<Queue<'a, T>>,
-    /// None after its end.
+    /// The source; none after its end.
     source: Option<Outputs<'a, Next<'a, T>>>,
     source_waits: Waiting,
     has_large_tasks: bool,
-    /// None after its end.
+    /// The consumer; none after its end.
     consumer: Option<Outputs<'a, U>>,
     /// The results that have not been returned yet.
     aside: VecDeque<Result<U>>,
@@ -451,7 +451,7 @@ impl<'a, T: Output, U: Output> Leader<'a, T, U> {
         lock(&self.queue.state).slots.push_back(slot);
     }
 
-    /// None if the consumer waits for an output.
+    /// Polls the consumer. Returns none if it waits for an output.
     fn poll_consumer(&mut self, context: &mut Context<'_>) -> Option<Poll<()>> {
         lock(&self.queue.state).is_starved = false;
         let consumer = self.consumer.as_mut().expect("it has not ended");

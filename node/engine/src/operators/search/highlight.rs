@@ -26,7 +26,7 @@ pub struct Highlighter<'a> {
 }
 
 impl<'a> Highlighter<'a> {
-    /// None if the arguments ask for no highlighting.
+    /// Returns a highlighter, or none if the arguments ask for no highlighting.
     pub async fn new(cx: Cx<'_>, arguments: &'a Arguments, indexes: &'a [TextIndex]) -> Result<Option<Self>> {
         let Some(options) = &arguments.highlight else { return Ok(None) };
         let mut queries = Vec::new();

@@ -70,7 +70,7 @@ type Fetched = Arc<[Solutions]>;
 /// What an endpoint is not asked again.
 enum CachedResponse {
     FailedSilently,
-    /// Its rows without bindings, and the limit with which they were asked for.
+    /// The endpoint's rows without bindings, and the limit with which they were asked for.
     Rows(Fetched, Option<usize>),
 }
 

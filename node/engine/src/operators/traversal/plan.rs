@@ -141,7 +141,7 @@ impl<'a> Planner<'a> {
         Ok(())
     }
 
-    /// None if the step cannot be traversed, or is too large. Only the first step may be entered at a constant.
+    /// Returns where a step is entered, or none if it cannot be traversed, or is too large. Only the first step may be entered at a constant.
     fn start(&self, action: &Action, reached: &Bits) -> Option<Start> {
         let rows = |end: Slot| match end.var() {
             Some(var) => reached.contains(var).then(|| self.rows[&(var as u32)]),

@@ -33,7 +33,7 @@ impl Traversed {
         lock(&self.0).lists(triple, batch).is_some()
     }
 
-    /// None unless it covers the rows.
+    /// Joins the rows with the fetched facts of a pattern. Returns none unless these cover the rows.
     pub fn join(&self, triple: &Triple, batch: &Batch) -> Option<Batch> {
         let state = lock(&self.0);
         let (other, lists) = state.lists(triple, batch)?;

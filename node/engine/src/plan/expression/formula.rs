@@ -14,7 +14,7 @@ use beam_wire::TermId;
 pub enum Formula {
     /// The value of a variable.
     Value(Var),
-    /// Its term as it is written, for a result.
+    /// The term of a variable as it is written, for a result.
     Term(Var),
     Constant(Scalar),
     Language(Var),

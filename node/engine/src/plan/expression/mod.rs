@@ -56,7 +56,7 @@ pub struct Equality {
 #[derive(Clone)]
 pub struct FilterText {
     pub text: String,
-    /// Its operators, calls and typed literals.
+    /// The number of the expression's operators, calls and typed literals.
     pub weight: usize,
 }
 
@@ -74,11 +74,11 @@ pub struct Uses {
     pub follows_look_ups: bool,
     /// The variables of which it reads the language.
     pub languages: Bits,
-    /// It has another result each time.
+    /// The expression has another result each time.
     pub volatile: bool,
     /// How many of its operands can differ between rows.
     pub varying: usize,
-    /// It cannot be evaluated on another node.
+    /// The expression cannot be evaluated on another node.
     pub is_local: bool,
 }
 
@@ -163,7 +163,7 @@ impl Expression {
         Ok(batch.bind(var, ids))
     }
 
-    /// Its result in each row. That is unbound where it fails, and may be [`LACKING`] in a fragment.
+    /// Returns the result of the expression in each row. That is unbound where it fails, and may be [`LACKING`] in a fragment.
     pub async fn ids(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Id>> {
         if let Code::Variable(var) = self.code {
             return Ok(batch.column(var).into_owned());
@@ -177,7 +177,7 @@ impl Expression {
         Ok(ids)
     }
 
-    /// Its value in each row. Computed numbers get no ids.
+    /// Returns the value of the expression in each row. Computed numbers get no ids.
     pub async fn values(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Scalar>> {
         if let Code::Variable(var) = self.code {
             return cx.values(&batch.column(var)).await;
@@ -200,7 +200,7 @@ impl Expression {
         Ok(values)
     }
 
-    /// Its value in the rows for which kernels find it.
+    /// Returns the value of the expression in the rows for which kernels find it.
     pub async fn known_values(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Scalar>> {
         self.by_kernels(cx, batch, Scalar::Unknown, Formula::evaluate).await
     }

@@ -92,7 +92,7 @@ impl<'a> Row<'a> {
         self.error.take().map_or(Ok((cell, self.lacks_term.get())), Err)
     }
 
-    /// Of what the operands and the function have reserved, only the memory of the result stays so.
+    /// Evaluates code in this row. Of what the operands and the function have reserved, only the memory of the result stays reserved.
     fn evaluate(&self, code: &'a Code) -> Option<Cell<'a>> {
         if self.error.get().is_some() {
             return None;

@@ -66,7 +66,7 @@ impl Scalar {
         fits.then_some(sum)
     }
 
-    /// None unless both are numbers.
+    /// Returns the two values as a pair of one numeric type, or none unless both are numbers.
     #[inline(always)]
     pub(super) fn pair(self, other: Scalar) -> Option<Pair> {
         if let (Some(a), Some(b)) = (self.to_exact(), other.to_exact()) {

@@ -36,7 +36,7 @@ pub enum Scalar {
     Term(TermId),
     /// An error of SPARQL, or an unbound variable.
     Error,
-    /// It takes texts or longer numbers to find out.
+    /// Finding the value takes texts or longer numbers.
     Unknown,
 }
 

@@ -8,7 +8,7 @@ use beam_wire::TermId;
 pub struct ValueOrder {
     /// Ascending.
     valued: Vec<Valued>,
-    /// Those that are ill-typed or too large for an id, or whose texts are elsewhere.
+    /// The objects that are ill-typed or too large for an id, or whose texts are elsewhere.
     others: Vec<TermId>,
 }
 

@@ -142,7 +142,7 @@ struct Output<'a> {
 #[derive(Clone, Copy)]
 struct Preparation<'a> {
     filters: &'a [(Var, &'a [u8])],
-    /// None unless all rows are counted.
+    /// The groups of the fragment; none unless all rows are counted.
     partials: Option<&'a Partials<'a>>,
 }
 

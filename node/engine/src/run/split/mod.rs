@@ -79,7 +79,7 @@ fn rows_of<'a>(cx: Cx<'a>, plan: &RangePlan<'a>) -> Rows<'a> {
     }
 }
 
-/// None if the cut is of another plan.
+/// Returns the range plan for a cut, or none if the cut is of another plan.
 fn plan_of<'a>(compiled: &'a Compiled, cut: &Cut) -> Option<RangePlan<'a>> {
     let path = path_to(compiled, cut.join);
     RangePlan::of(&path, cut.step, cut.variable).filter(|_| hash(compiled, &path) == cut.plan)

@@ -62,7 +62,7 @@ impl Encoder {
         Ok(())
     }
 
-    /// Those of some terms whose texts the query keeps, and whether all of these have fitted.
+    /// Returns the texts that the query keeps for some terms, and whether all of these have fitted.
     fn computed(&self, cx: Cx<'_>, mut terms: Vec<(Id, TermId)>) -> Result<(Texts, bool)> {
         terms.sort_unstable();
         terms.dedup();

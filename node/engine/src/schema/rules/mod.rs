@@ -110,7 +110,7 @@ impl Rules {
         self.classes.get(&class).copied()
     }
 
-    /// None if no axiom is about its property.
+    /// Returns the symbols of a role, or none if no axiom is about its property.
     pub fn role(&self, role: Concept) -> Option<Role> {
         self.roles.get(&role).copied()
     }

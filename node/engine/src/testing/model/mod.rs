@@ -37,7 +37,7 @@ pub struct Model {
     pub quads: Vec<Quad>,
     /// Whether the default graph of a pattern is the union of all graphs.
     pub is_union: bool,
-    /// It never gives up with [`Failure::TooLarge`].
+    /// The model never gives up with [`Failure::TooLarge`].
     pub is_patient: bool,
 }
 

@@ -185,7 +185,7 @@ fn agree(a: &Row<'_>, b: &Row<'_>) -> bool {
     b.iter().all(|(name, term)| a.get(name).is_none_or(|own| own == term))
 }
 
-/// None if the variable has another term already.
+/// Binds a variable to a term in a row. Returns none if the variable has another term already.
 fn bind<'q>(mut row: Row<'q>, name: &'q str, term: &Term) -> Option<Row<'q>> {
     (row.entry(name).or_insert_with(|| term.clone()) == term).then_some(row)
 }

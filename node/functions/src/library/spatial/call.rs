@@ -44,7 +44,7 @@ pub enum Reach {
 pub struct SpatialCall {
     name: Name,
     operation: Operation,
-    /// None if the unit comes from the rows.
+    /// The unit of the call; none if the unit comes from the rows.
     unit: Option<Unit>,
 }
 
@@ -203,7 +203,7 @@ impl Operation {
         (!is_valid).then_some(expected)
     }
 
-    /// None if an index can't serve the function with these constants after its geometries.
+    /// Returns what the function's result says about the places of its geometries, or none if an index can't serve the function with these constants after its geometries.
     pub(crate) fn reach(self, rest: &[Option<&Term>]) -> Option<Reach> {
         match (self, rest) {
             (Operation::Relation(relation), _) => relation.needs_contact().then_some(Reach::Contact),

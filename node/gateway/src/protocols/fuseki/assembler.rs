@@ -130,7 +130,7 @@ impl<'t> Graph<'t> {
         unknown.map_or(Ok(()), |(property, _)| Err(unsupported(property, REMEDY)))
     }
 
-    /// Those that are not only for people.
+    /// Returns the properties of a node that are not only for people.
     fn properties(&self, node: &Term) -> impl Iterator<Item = (&str, &'t Term)> {
         let all = self.0.get(node).into_iter().flatten().map(|(property, value)| (property.as_str(), *value));
         all.filter(|(property, _)| !matches!(*property, "rdfs:label" | "rdfs:comment"))

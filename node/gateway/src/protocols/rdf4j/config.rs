@@ -110,7 +110,7 @@ impl Asked {
     }
 }
 
-/// None for a type of repository or sail that Beam lacks.
+/// Returns the ruleset of a type of repository or sail, or none for a type that Beam lacks.
 fn of_layer(name: &str) -> Option<Ruleset> {
     match name.rsplit(':').next()? {
         "SailRepository" | "FreeSailRepository" | "MonitorRepository" => Some(Ruleset::None),
@@ -124,7 +124,7 @@ fn of_layer(name: &str) -> Option<Ruleset> {
     }
 }
 
-/// None for a ruleset of GraphDB with rules that Beam lacks, such as those of `owl:sameAs`.
+/// Returns the ruleset with a name, or none for a ruleset of GraphDB with rules that Beam lacks, such as those of `owl:sameAs`.
 fn of_ruleset(name: &str) -> Option<Ruleset> {
     match name.strip_suffix("-optimized").unwrap_or(name) {
         "empty" => Some(Ruleset::None),

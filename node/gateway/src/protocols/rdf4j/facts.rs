@@ -21,9 +21,9 @@ pub type Batch = Vec<([Term; 3], Graphs)>;
 /// What the labels of blank nodes in a body mean.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Labels {
-    /// They stand for new nodes.
+    /// The labels stand for new nodes.
     New,
-    /// They name the nodes of the database.
+    /// The labels name the nodes of the database.
     Stored,
     /// The same, in facts that are to be deleted.
     Deleted,

@@ -106,7 +106,7 @@ pub(super) async fn commit(
     Ok(write(exchange, Change::Call(Box::pin(call))).await?.label(empty(status)))
 }
 
-/// None if the body has no triples.
+/// Reads the configuration in a body. Returns none if the body has no triples.
 pub(super) async fn read_config(exchange: &Exchange<'_>, body: Incoming) -> Result<Option<Asked>, Problem> {
     let triples = Upload::of(exchange, body)?.triples().await.map_err(|problem| problem.about(Malformed::Data))?;
     (!triples.is_empty()).then(|| config::of_triples(&triples)).transpose()

@@ -25,7 +25,7 @@ const PLACES: [(&str, &str); 3] = [("subj", "s"), ("pred", "p"), ("obj", "o")];
 pub struct Selection {
     /// Subject, predicate and object; none matches any term.
     pub pattern: [Option<Term>; 3],
-    /// None is the default graph. Without any, all graphs are meant.
+    /// The selected graphs, where none stands for the default graph. If the set is empty, all graphs are meant.
     pub graphs: BTreeSet<Option<Term>>,
 }
 

@@ -54,7 +54,7 @@ pub async fn read(exchange: &Exchange<'_>, form: Form, select: Select) -> Result
 
 /// A read that may begin.
 pub struct Admitted {
-    /// It has the time limit of a query, or that of a download.
+    /// The client, which has the time limit of a query, or that of a download.
     pub client: Client,
     pub permit: Option<Permit>,
     is_download: bool,

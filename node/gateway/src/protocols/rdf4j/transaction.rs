@@ -51,7 +51,7 @@ enum Action {
 }
 
 impl Action {
-    /// None unless the URL has exactly one known `action`.
+    /// Returns the action of a request, or none unless the URL has exactly one known `action`. A DELETE without any is a rollback.
     fn of(head: &Parts) -> Option<Action> {
         let parameters = url::form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let names = Vec::from_iter(parameters.filter(|(name, _)| name == "action").take(2));

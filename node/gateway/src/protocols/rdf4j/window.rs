@@ -16,7 +16,7 @@ pub struct Window {
     /// The hashes of the rows so far, if repeated rows are dropped.
     seen: Option<BTreeSet<u128>>,
     to_skip: u64,
-    /// None if there is no limit.
+    /// The number of rows to return; none if there is no limit.
     to_return: Option<u64>,
 }
 

@@ -35,7 +35,7 @@ enum Command {
         /// Where its epoch began: the last entry that was kept.
         #[arg(key)]
         kept: Option<u64>,
-        /// It leads, and a majority responded this long ago.
+        /// The node leads, and a majority responded this long ago.
         #[arg(key)]
         majority_ms: Option<u64>,
         #[arg(key)]
@@ -70,7 +70,7 @@ enum Command {
         /// The leader of term 4 that appended its last entry.
         #[arg(key)]
         by: Option<String>,
-        /// It is of an older release.
+        /// The view is of an older release.
         #[arg(key)]
         old: Option<bool>,
     },

@@ -21,7 +21,7 @@ use std::io;
 use std::sync::Arc;
 
 pub const JOURNAL: &str = "journal";
-/// Its name until it is complete.
+/// The name of the journal until it is complete.
 pub const NEW_JOURNAL: &str = "journal.new";
 
 /// The entries of the journal take at most this part of its size, and those of one append half of that. Writing more of them to a segment

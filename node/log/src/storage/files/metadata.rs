@@ -61,7 +61,7 @@ pub const METADATA_FORMAT: u32 = 4;
 /// The oldest format that it reads. Values that later formats have added are then as in an empty log.
 pub const METADATA_FORMAT_MIN: u32 = 1;
 pub const METADATA: &str = "meta";
-/// Its name until its first commit is durable: an incomplete file must not count.
+/// The name of the metadata file until its first commit is durable: an incomplete file must not count.
 pub const NEW_METADATA: &str = "meta.new";
 
 type Table = TableDefinition<'static, &'static str, &'static [u8]>;
@@ -76,7 +76,7 @@ pub struct Metadata {
     /// Drawn at random when the directory was empty.
     pub raft_id: u64,
     pub cluster: Name,
-    /// None until this node knows that the cluster is initialized.
+    /// The epoch; none until this node knows that the cluster is initialised.
     pub epoch: Option<Epoch>,
     pub vote: Option<Vote>,
     /// The newest entry known to be committed. It may lag.
@@ -89,8 +89,7 @@ pub struct Metadata {
     /// By number: all segments except the last one, and except those sealed by an earlier version until they are
     /// first checked.
     pub sealed: BTreeMap<u64, SealedSegment>,
-    /// Of the entries in the sealed segments. Those that are missing, since an earlier version has written to the log, are
-    /// searched at the start.
+    /// The leaders of the entries in the sealed segments. Those that are missing, since an earlier version has written to the log, are searched for at the start.
     pub leaders: Leaders,
     /// The number of the next segment. Numbers are never reused.
     pub next_segment: u64,
@@ -117,7 +116,7 @@ impl Metadata {
 /// An entry of the list of segments. Files that are not listed don't count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SegmentRecord {
-    /// It is part of the file's name.
+    /// The number of the segment, which is part of the file's name.
     pub number: u64,
     /// The index of its first entry, or of the next one if it is empty.
     pub first: u64,
@@ -148,11 +147,11 @@ struct StoredMachine {
 
 /// The open metadata file.
 pub struct MetadataFile {
-    /// None if it could not be reopened.
+    /// The database; none if it could not be reopened.
     db: Option<Database>,
     /// The values in the file.
     written: Values,
-    /// Those in the table of leaders.
+    /// The values in the table of leaders.
     written_leaders: Values,
 }
 
@@ -295,7 +294,7 @@ fn encode_leaders(metadata: &Metadata, encoded: &Values) -> Values {
     Values::from([(LAST_ENTRIES, ids), (CHECKSUM, checksum.to_vec())])
 }
 
-/// None if there are none, or if an earlier version has changed the log since they were written.
+/// Decodes the leaders. Returns none if there are none, or if an earlier version has changed the log since they were written.
 fn decode_leaders(metadata: &BTreeMap<String, Vec<u8>>, found: &BTreeMap<String, Vec<u8>>) -> Option<Leaders> {
     let ids = found.get(LAST_ENTRIES)?;
     let wanted = checksum([("meta", metadata.get(CHECKSUM)?.as_slice()), (LAST_ENTRIES, ids)].into_iter());

@@ -167,7 +167,7 @@ impl Segment {
         self.read(|rows| rows.next_row(after))
     }
 
-    /// Its entries within `from..=to`, as far as the budget allows.
+    /// Returns the segment's entries within `from..=to`, as far as the budget allows.
     pub fn entries(&self, from: u64, to: u64, budget: &mut ReadBudget) -> Result<Vec<Entry>, StoreError> {
         self.read(|rows| rows.entries(from, to, budget))
     }

@@ -93,7 +93,7 @@ pub fn decode_record(bytes: &Bytes) -> Option<Record> {
     })
 }
 
-/// Of both headers. That of the run has a checksum of its contents.
+/// Returns the checksum of both headers. The header of the run has a checksum of the run's contents.
 fn checksum(record: &[u8]) -> Checksum {
     let hash = blake3::hash(&record[PREVIOUS.start..HEADER_BYTES + RUN_HEADER_BYTES]);
     hash.as_bytes()[..8].try_into().expect("a hash has 32 bytes")

@@ -34,7 +34,7 @@ const GROUP_BYTES_MAX: usize = 16 << 20;
 pub struct Request {
     pub change: Change,
     pub report: Report,
-    /// Its share of the bytes that may wait for the disk.
+    /// The request's share of the bytes that may wait for the disk.
     pub permit: Option<OwnedSemaphorePermit>,
 }
 

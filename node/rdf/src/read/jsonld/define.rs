@@ -39,7 +39,7 @@ const DELIMITERS: [char; 7] = [':', '/', '?', '#', '[', ']', '@'];
 
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct Definition {
-    /// None if the term is to be ignored.
+    /// The IRI of the term; none if the term is to be ignored.
     pub iri: Option<Arc<str>>,
     pub is_prefix: bool,
     pub is_protected: bool,
@@ -188,7 +188,7 @@ impl<'d> Definer<'d> {
         self.check_scoped(&new)
     }
 
-    /// None if the term is defined by a name that is reserved for later keywords.
+    /// Returns the definition of a term, or none if the term is defined by a name that is reserved for later keywords.
     fn definition(&mut self, entry: &Entry) -> Result<Option<Definition>, Fault> {
         let (term, json) = (&entry.key, &entry.value);
         let id = match &json.value {

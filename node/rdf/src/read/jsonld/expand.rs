@@ -25,7 +25,7 @@ pub(super) enum Item {
 /// An IRI or a blank node, which is not checked yet.
 #[derive(Clone)]
 pub(super) struct Name {
-    /// None for a name that is to be ignored.
+    /// The text of the name; none for a name that is to be ignored.
     pub text: Option<Arc<str>>,
     pub at: u32,
 }

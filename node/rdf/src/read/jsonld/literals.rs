@@ -22,7 +22,7 @@ pub(super) struct ValueObject {
     pub has_array_of_types: bool,
 }
 
-/// None if the value is null.
+/// Returns the item that a value object stands for, or none if the value is null.
 pub(super) fn of_object(work: &mut Work, object: ValueObject, types: &[Name]) -> Result<Option<Item>, Fault> {
     let ValueObject { value: Some(json), language, direction, has_array_of_types } = object else { return Ok(None) };
     let (datatype, at) = match types {

@@ -70,10 +70,10 @@ struct Cache {
 /// Where a context is written, which its own references are relative to.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Site {
-    /// Its name in messages; empty for the document itself.
+    /// The name of the site in messages; empty for the document itself.
     pub name: String,
     url: Option<Arc<str>>,
-    /// Its path among the neighbours, as a `file:` URL.
+    /// The path of the site among the neighbours, as a `file:` URL.
     location: Option<Url>,
 }
 

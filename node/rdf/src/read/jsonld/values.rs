@@ -9,7 +9,7 @@ use super::work::{Fault, invalid};
 use std::sync::Arc;
 
 impl Expander<'_> {
-    /// None if the key is to be ignored, or has no value. `is_reversed`: the entry is one of `@reverse`.
+    /// Expands an entry into a property. Returns none if the key is to be ignored, or has no value. `is_reversed`: the entry is one of `@reverse`.
     pub fn property(
         &mut self,
         context: &Arc<Context>,

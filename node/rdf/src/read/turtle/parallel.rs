@@ -26,7 +26,7 @@ struct Job {
     /// The graph that is open before it.
     graph: Option<Graph>,
     budget: Budget,
-    /// None unless it was parsed and is valid.
+    /// The facts of the part; none unless it was parsed and is valid.
     quads: Option<Vec<Quad>>,
 }
 

@@ -49,7 +49,7 @@ impl Scope {
 /// The attributes of one element.
 #[derive(Default)]
 pub(super) struct Attributes {
-    /// That of the element itself.
+    /// The scope of the element itself.
     pub scope: Scope,
     /// The bytes that the scope does not share with the outer one.
     pub scope_bytes: usize,

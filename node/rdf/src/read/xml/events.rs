@@ -124,7 +124,7 @@ impl Events {
         Ok(text)
     }
 
-    /// None at the end of the document.
+    /// Returns the next event, or none at the end of the document.
     pub fn next(&mut self) -> Result<Option<Event>, Invalid> {
         while self.waiting.is_empty() {
             if !self.read_token()? {

@@ -43,7 +43,7 @@ pub type Fetched<F> = Result<ReceivedCut<F>, CallError>;
 
 /// A cut that has arrived.
 pub struct ReceivedCut<F> {
-    /// Its files.
+    /// The files of the cut.
     pub files: F,
     /// In any database, versions that were deleted at or before this index may be missing.
     pub oldest: LogIndex,

@@ -41,7 +41,7 @@ pub enum Fate {
     Written,
     Created,
     Dropped,
-    /// It was dropped, and created again.
+    /// The database of this name was dropped, and created again.
     Replaced,
 }
 

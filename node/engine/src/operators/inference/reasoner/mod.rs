@@ -65,7 +65,7 @@ pub struct Reasoner {
 
 struct Node {
     resource: Resource,
-    /// None until it has a goal. Most nodes are only values.
+    /// The work on the node; none until it has a goal. Most nodes are only values.
     work: Option<Box<Work>>,
 }
 
