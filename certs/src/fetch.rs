@@ -1,10 +1,10 @@
 //! A client fetches the renewals of its certificate from the nodes.
 
-use beam_wire::internal::DirectoryInternals;
 use crate::certificate::{Certificate, Issuer};
 use crate::reload::URGENT_INTERVAL;
 use crate::{CertError, CredentialFiles, RELOAD_INTERVAL, Renewals};
 use beam_wire::env::Env;
+use beam_wire::internal::DirectoryInternals;
 use beam_wire::message::node::NodeOwnRenewal;
 use beam_wire::quic::{Directory, Lane, Peer, Peers};
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Reads and writes certificates and keys as PEM files.
 
-use beam_wire::env::files::{self, Writers};
 use crate::CertError;
+use beam_wire::env::files::{self, Writers};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fs::{self};

@@ -309,7 +309,9 @@ fn credentials_round_trip_through_files() {
     let error = self::authority(&env, "beam").save(dir).unwrap_err().to_string();
     assert_eq!(error, format!("{} already exists, and was not overwritten", dir.join(CA_KEY).display()));
     assert_eq!(fs::read(dir.join(CA_KEY)).unwrap(), key);
-    assert!(fs::read_dir(dir).unwrap().all(|file| !file.unwrap().file_name().to_string_lossy().ends_with(".unfinished")));
+    assert!(
+        fs::read_dir(dir).unwrap().all(|file| !file.unwrap().file_name().to_string_lossy().ends_with(".unfinished"))
+    );
 }
 
 #[test]

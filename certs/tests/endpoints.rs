@@ -1,11 +1,11 @@
 //! Certificates between QUIC endpoints, in simulation: invalid ones are rejected within seconds, with a specific error on both
 //! sides, and valid ones expire and are renewed.
 
-use beam_wire::internal::EndpointInternals;
 use beam_certs::{Authority, Credentials, Revocations, Revoked, days};
 use beam_wire::database::Grant;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
+use beam_wire::internal::EndpointInternals;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::log::LogTail;
 use beam_wire::quic::{Endpoint, EndpointOptions, Incoming, Lane, Peers, Service, Target, Tls};

@@ -66,7 +66,14 @@
 
 pub mod wire;
 
-pub use beam_client_core::{After, Answer, BulkTransaction, ChangeEvent, ChangePart, ChangeSet, ChangeSetKind, ChangeStream, Client, ClientBuilder, ClientConfig, ClientError, ClientOptions, Committed, ConfigError, Copied, CopyOptions, Database, DatabaseList, Difference, Done, ErrorKind, FACTS_PER_TRANSACTION, FactsElsewhere, FeedOptions, IndexKind, IndexList, IndexStatus, LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress, NodeQueries, NotUndone, Notice, OpenTransaction, QueryResult, Row, Session, Settings, Statement, Summary, Transaction, TransactionOutcome, UpdateReport, Watch, batches, config, is_serving};
+pub use beam_client_core::{
+    After, Answer, BulkTransaction, ChangeEvent, ChangePart, ChangeSet, ChangeSetKind, ChangeStream, Client,
+    ClientBuilder, ClientConfig, ClientError, ClientOptions, Committed, ConfigError, Copied, CopyOptions, Database,
+    DatabaseList, Difference, Done, ErrorKind, FACTS_PER_TRANSACTION, FactsElsewhere, FeedOptions, IndexKind,
+    IndexList, IndexStatus, LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress, NodeQueries, NotUndone,
+    Notice, OpenTransaction, QueryResult, Row, Session, Settings, Statement, Summary, Transaction, TransactionOutcome,
+    UpdateReport, Watch, batches, config, is_serving,
+};
 #[allow(deprecated, reason = "released programs use the old names")]
 pub use beam_client_core::{Changed, Everything, Loaded};
 

@@ -2,11 +2,11 @@
 
 use crate::SimCluster;
 use anyhow::Result;
+use beam_backup::Source;
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys};
 use beam_backup::continuous::drill::Scratch;
 use beam_backup::continuous::writer::{WriterOptions, follow};
-use beam_backup::Source;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_remote::view::RemoteViews;
 use beam_server::node::{BackupUse, FromBackup};

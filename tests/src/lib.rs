@@ -8,7 +8,6 @@ pub mod checked;
 pub mod recover;
 pub mod view_disks;
 
-use beam_wire::internal::LiveTopologyInternals;
 use anyhow::{Context, Result};
 use beam_certs::{Authority, days};
 use beam_client::{Client, ClientOptions};
@@ -23,6 +22,7 @@ use beam_wire::command::FORMAT;
 use beam_wire::database::{Grant, Principal};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{DnsError, Env, Size, Sizes, SrvAnswer, SrvTarget, Task};
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, NodeAddress, Peers, Target};
 use beam_wire::topology::{self, LiveTopology, Topology, service_name};
 use beam_wire::{ClientRole, Identity, LogIndex, Name, Role};

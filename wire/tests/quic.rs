@@ -2,12 +2,12 @@
 
 mod common;
 
-use beam_wire::internal::PeersSharing;
-use beam_wire::internal::PeerInternals;
 use beam_certs::{Authority, days};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimDns;
 use beam_wire::ids::LogIndex;
+use beam_wire::internal::PeerInternals;
+use beam_wire::internal::PeersSharing;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiQuery, ApiRead, ApiStatus};
 use beam_wire::message::hello::{Greeting, Hello};

@@ -1,11 +1,11 @@
 //! Tests of certificates that name their databases.
 
-use beam_wire::internal::TlsInternals;
 use super::{authority, env};
 use crate::authority::{key_pair, leaf_params, new_key};
 use crate::certificate::Certificate;
 use crate::*;
 use beam_wire::database::{Grant, Principal};
+use beam_wire::internal::TlsInternals;
 use beam_wire::{Identity, Name};
 use rcgen::{CertificateParams, DnType, Issuer};
 

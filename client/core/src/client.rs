@@ -1,8 +1,5 @@
 //! The client: its options, and the state that all of its calls share.
 
-use beam_wire::internal::PeersSharing;
-use beam_wire::internal::PeersInternals;
-use beam_wire::internal::DirectoryFollowing;
 use crate::copies::UnsentIds;
 use crate::error::{ClientError, ConfigError};
 use crate::nodes::ApiNodes;
@@ -12,6 +9,9 @@ use beam_certs::CredentialFiles;
 use beam_wire::command::Part;
 use beam_wire::database::{DatabaseName, DatabaseNameError};
 use beam_wire::env::{Env, Task};
+use beam_wire::internal::DirectoryFollowing;
+use beam_wire::internal::PeersInternals;
+use beam_wire::internal::PeersSharing;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;

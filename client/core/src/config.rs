@@ -2,10 +2,10 @@
 //!
 //! The `beam` command line uses the same code, and so has the same defaults.
 
-use crate::internal::ClientInternals;
 use crate::client::lock;
 use crate::client::{Client, ClientOptions, DEFAULT_TIMEOUT};
 use crate::error::{ClientError, ConfigError};
+use crate::internal::ClientInternals;
 use beam_certs::CredentialFiles;
 use beam_wire::Name;
 use beam_wire::env::Env;

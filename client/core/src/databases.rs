@@ -3,11 +3,11 @@
 //! A client knows its database by name alone, and api nodes resolve the name for each call. So a client outlives a drop, and then uses
 //! the next database of that name.
 
-use beam_wire::internal::EndpointInternals;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
 use beam_wire::database::{self as catalog, DatabaseName, DatabaseNameError};
+use beam_wire::internal::EndpointInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::database::{
     ApiChangeDatabase, ApiDatabases, DatabaseChange, DatabaseList as Listed, InDatabase,

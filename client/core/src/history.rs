@@ -1,6 +1,5 @@
 //! The past of the database: versions by time, who changed what, and the difference of two versions.
 
-use beam_wire::message::request::HistoryOptions;
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
@@ -9,6 +8,7 @@ use beam_wire::message::api::FactChange;
 use beam_wire::message::database::InDatabase;
 use beam_wire::message::history::{ApiDifference, ApiHistory, ApiPast, ApiVersionAt, History, Past, Subset};
 use beam_wire::message::loads::{ApiHistoryRows, HistoryRows, LoadId};
+use beam_wire::message::request::HistoryOptions;
 use beam_wire::message::request::{ChangesOptions, DifferenceRequest};
 use beam_wire::quic::{CallOptions, Caller};
 use beam_wire::time::When;

@@ -5,7 +5,6 @@
 #![deny(missing_docs)]
 
 mod answer;
-pub mod internal;
 mod backup;
 mod bulk;
 mod client;
@@ -20,6 +19,7 @@ mod error;
 mod exposure;
 mod history;
 mod indexes;
+pub mod internal;
 mod load;
 mod named_load;
 mod nodes;

@@ -6,10 +6,10 @@
 
 mod same_database;
 
-use crate::internal::NamedLoadCalls;
-use crate::internal::ClientErrorInternals;
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::internal::ClientErrorInternals;
+use crate::internal::NamedLoadCalls;
 use crate::named_load::NamedLoad;
 use beam_wire::command::Builder;
 use beam_wire::message::condition::Receipt;

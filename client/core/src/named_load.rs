@@ -1,13 +1,13 @@
 //! Loads that are one row of the history, and are reverted as one. [`beam_wire::load`] says how their transactions are marked.
 
-use beam_wire::internal::PeerInternals;
-use beam_wire::internal::ReceiptInternals;
 use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::load::LOADS_IN_FLIGHT;
 use crate::reach::Changes;
 use beam_wire::Version;
 use beam_wire::command::Builder;
+use beam_wire::internal::PeerInternals;
+use beam_wire::internal::ReceiptInternals;
 use beam_wire::load::{LoadReceipt, SUBJECT};
 use beam_wire::message::Kind;
 use beam_wire::message::condition::Receipt;
@@ -84,12 +84,7 @@ pub impl Client {
     ///
     /// # Errors
     /// As [`Client::version_of`].
-    async fn load_receipt(
-        &self,
-        load: &NamedLoad,
-        file: &str,
-        facts: u64,
-    ) -> Result<Option<[Term; 3]>, ClientError> {
+    async fn load_receipt(&self, load: &NamedLoad, file: &str, facts: u64) -> Result<Option<[Term; 3]>, ClientError> {
         if load.id.get().is_none() {
             let id = self.new_load_id().await?;
             load.id.get_or_init(|| id);

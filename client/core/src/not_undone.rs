@@ -1,8 +1,8 @@
 //! The changes of shapes and settings that a revert leaves in effect.
 
-use beam_wire::internal::SubsetInternals;
 use crate::internal::HistoryCalls;
 use crate::{Client, ClientError, LoadId, Position, Revert, SETTINGS_GRAPH, SHAPES_GRAPH, Subset, Term, Version};
+use beam_wire::internal::SubsetInternals;
 use beam_wire::settings::PREFIX;
 use beam_wire::{ClientRole, TermId};
 use std::collections::BTreeMap;

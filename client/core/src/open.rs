@@ -3,14 +3,14 @@
 //! Steps go to that node alone, and are sent once: a step that was applied twice could not be told from two steps. Only the
 //! commit is repeated, and any api node answers it.
 
-use beam_wire::internal::PeerInternals;
-use beam_wire::internal::CallerInternals;
 use crate::answer::{Answer, QueryResult};
 use crate::client::Client;
 use crate::error::{ClientError, time_limit};
 use crate::reach::Changes;
 use crate::report::Notice;
 use crate::statement::Statement;
+use beam_wire::internal::CallerInternals;
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::database::InDatabase;
 use beam_wire::message::notice::Noticed;

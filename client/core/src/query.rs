@@ -1,12 +1,12 @@
 //! Queries, and the status of the cluster.
 
-use beam_wire::internal::PeerInternals;
 use crate::answer::{Answer, QueryResult};
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::exposure::End;
 use crate::reach::Changes;
 use crate::statement::Statement;
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiStatus, ApiStatusReply};
 use beam_wire::message::config::{ConfigReport, NodeConfig};

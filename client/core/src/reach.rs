@@ -7,7 +7,6 @@
 //!
 //! The text of a query or an update goes to a further node only while [`crate::exposure`] has room for it.
 
-use beam_wire::internal::PeerInternals;
 use crate::client::{Client, Inner, lock};
 use crate::error::{ClientError, time_limit};
 use crate::exposure::End;
@@ -15,6 +14,7 @@ use crate::pace::{Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::failure::Panics;
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
 use beam_wire::message::tagged::Encoded;
 use beam_wire::message::{Call, Kind};

@@ -11,7 +11,6 @@
 //! retained, so that is checked first. A key that was created at a removed index is rejected until the log has reached that index
 //! again: a generated key is then replaced by a new one, because no other client knows it.
 
-use beam_wire::internal::PeerInternals;
 use crate::client::{Client, lock};
 use crate::copies::Copies;
 use crate::error::ClientError;
@@ -20,6 +19,7 @@ use crate::report::UpdateReport;
 use crate::statement::Statement;
 use beam_wire::command::{Builder, Bulk, Command, Transact, Verdict};
 use beam_wire::env::Env;
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiCommitted, CommittedReply, Effect, Outcome, TransactReply};
 use beam_wire::message::database::InDatabase;

@@ -1,13 +1,13 @@
 //! The route of transactions that a client has encoded, and of their parts.
 
-use beam_wire::internal::BulkInternals;
 use crate::write::verdict::{check_triple_terms, still_known, too_large, wrong_epoch};
 use crate::write::{
-    AwaitVerdict, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes, CommittedWrite,
+    AwaitVerdict, CommittedWrite, Growth, Order, Plan, PlannedWrite, Replan, Route, Sender, SettingsWrite, Writes,
     own_envelope,
 };
 use beam_wire::command::{BULK_FORMAT, Bulk, Command, Release, STAMP_FORMAT, Stamp, Transact};
 use beam_wire::database::Envelope;
+use beam_wire::internal::BulkInternals;
 use beam_wire::message::api::TransactReply;
 use beam_wire::message::request::TransactRequest;
 use beam_wire::probe::{Bug, is_planted};

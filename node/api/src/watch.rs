@@ -152,7 +152,8 @@ impl Watches {
             let message = format!("entry {index} has a format that this node cannot read: upgrade beam on this node");
             return Err(CallError::elsewhere(Code::Unsupported, message));
         }
-        let written: Vec<WatchedTransaction> = run.written.into_iter().filter(|w| committed.contains(&w.index)).collect();
+        let written: Vec<WatchedTransaction> =
+            run.written.into_iter().filter(|w| committed.contains(&w.index)).collect();
         let Some(first) = written.first() else { return Ok(Vec::new()) };
         let before = Version { epoch, index: LogIndex(first.index.0 - 1) };
         let mut live = self.live(&written, before, deadline).await?;
@@ -161,7 +162,12 @@ impl Watches {
     }
 
     /// Returns the touched facts that existed at a version.
-    async fn live(&self, written: &[WatchedTransaction], at: Version, deadline: Instant) -> Result<HashSet<Fact>, CallError> {
+    async fn live(
+        &self,
+        written: &[WatchedTransaction],
+        at: Version,
+        deadline: Instant,
+    ) -> Result<HashSet<Fact>, CallError> {
         let mut touched: Vec<Fact> = written.iter().flat_map(|w| w.facts().map(|(fact, _)| fact)).collect();
         touched.sort_unstable();
         touched.dedup();

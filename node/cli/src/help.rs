@@ -114,8 +114,8 @@ fn tip(word: &str, beam: &Command) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::arguments::command;
     use super::*;
+    use crate::arguments::command;
 
     #[test]
     fn the_help_lists_each_command_once_below_a_heading() {

@@ -1,9 +1,9 @@
 //! Which nodes have certificates that were not renewed in time.
 
-use beam_wire::internal::DirectoryInternals;
 use beam_certs::Validity;
 use beam_wire::Name;
 use beam_wire::env::Env;
+use beam_wire::internal::DirectoryInternals;
 use beam_wire::quic::{Directory, Lane, Peers};
 use futures::future::join_all;
 use std::time::Duration;

@@ -12,7 +12,7 @@ use crate::{Disk, DiskFile, DiskSpace};
 use beam_wire::env::Env;
 use futures::future::BoxFuture;
 use redb::StorageBackend;
-use state::{Content, Names, Op, State, DirectoryEntry};
+use state::{Content, DirectoryEntry, Names, Op, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -59,7 +59,7 @@ mod update;
 
 pub use algebra::bindings::parse_term;
 pub use algebra::choices::Choices;
-pub use algebra::parse::{Emptied, Query, Request, Text, Update, SourceText, decode};
+pub use algebra::parse::{Emptied, Query, Request, SourceText, Text, Update, decode};
 pub use algebra::rewrite::TEXT_QUERY;
 pub use algebra::rewrite::{Optimization, check_written_graph};
 pub use beam_cores::{Cores, STACK_BYTES};

@@ -3,7 +3,6 @@
 //! An api node tries what a request would need: it reads from a replica of each partition, and for writes asks the log and the disks.
 //! That takes no slot of a query, so busy gateways do not all leave their pool at once.
 
-use beam_client_core::internal::StatusCalls;
 use crate::access::Access;
 use crate::drain::Drain;
 use crate::http::body::{Response, whole};
@@ -11,6 +10,7 @@ use crate::http::parameters::{Charset, Parameters};
 use crate::http::problem::Problem;
 use crate::monitor::Latest;
 use beam_client::{Client, ClientError};
+use beam_client_core::internal::StatusCalls;
 use beam_wire::env::Watched;
 use beam_wire::message::vitals::ApiReady;
 use beam_wire::{Code, Position};

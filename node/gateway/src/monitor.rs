@@ -1,7 +1,5 @@
 //! The state of the whole cluster, for Prometheus and the cluster page.
 
-use beam_client_core::internal::StatusCalls;
-use beam_client_core::internal::BackupCalls;
 use crate::access::Caller;
 use crate::http::body::Response;
 use crate::http::encoding::Coding;
@@ -10,7 +8,9 @@ use crate::pipeline::exchange::Exchange;
 use crate::rights::Right;
 use crate::tls::Tls;
 use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Past, Suspect};
-use beam_client_core::{BackupDetails};
+use beam_client_core::BackupDetails;
+use beam_client_core::internal::BackupCalls;
+use beam_client_core::internal::StatusCalls;
 use beam_control::expiry::Expiring;
 use beam_control::health::{Health, Reports, diagnose};
 use beam_control::telemetry::audit::Audit;

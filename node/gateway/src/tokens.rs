@@ -2,11 +2,11 @@
 //!
 //! A secret has 256 random bits, so a fast hash without a salt hides it.
 
-use beam_wire::env::files::{Draft, Writers};
 use crate::access::jwt::Keys;
 use beam_client::GraphSet;
 use beam_wire::database::Grant;
 use beam_wire::env::Env;
+use beam_wire::env::files::{Draft, Writers};
 use beam_wire::{ClientRole, DatabaseName, Name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

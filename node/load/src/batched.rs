@@ -1,9 +1,5 @@
 //! A load in many transactions, each of which may have the facts of many files. Errors and interruptions still go by file.
 
-use beam_client_core::internal::NamedLoadCalls;
-use beam_client_core::internal::FileLoadCalls;
-use beam_client_core::internal::ClientErrorInternals;
-use beam_client_core::internal::ContextCalls;
 use crate::findings::Findings;
 use crate::job::{HOW_TO_SKIP, Job, Start, Summary, name_in_history};
 use crate::journal::{Journal, OLD_FACTS_STAY};
@@ -13,9 +9,13 @@ use crate::plural::count;
 use crate::{Interrupted, Temporary, whole};
 use anyhow::{Context, Result, anyhow};
 use beam_client::{Builder, Client, ClientError, FACTS_PER_TRANSACTION, Receipt, SHAPES_GRAPH};
-use beam_client_core::{NamedLoad};
 use beam_client::{LoadError, LoadOptions, LoadProgress};
-use beam_client_core::{LoadId};
+use beam_client_core::LoadId;
+use beam_client_core::NamedLoad;
+use beam_client_core::internal::ClientErrorInternals;
+use beam_client_core::internal::ContextCalls;
+use beam_client_core::internal::FileLoadCalls;
+use beam_client_core::internal::NamedLoadCalls;
 use beam_rdf::batch::{BatchError, Batches, batches};
 use beam_rdf::read::{FileNumber, Progress, Quad, Quads, file_name};
 use beam_wire::{Code, Position, Term, Version};

@@ -5,7 +5,7 @@ use crate::plural::count;
 use crate::record::RecordFile;
 use anyhow::{Context, Result};
 use beam_client::{LOADS_IN_FLIGHT, Term, Version};
-use beam_client_core::{LoadId};
+use beam_client_core::LoadId;
 use beam_rdf::read::Options;
 use std::collections::BTreeSet;
 use std::path::PathBuf;

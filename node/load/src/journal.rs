@@ -5,7 +5,7 @@ use crate::plural::count;
 use crate::record::{FilesHash, Record, RecordFile};
 use anyhow::Result;
 use beam_client::{Client, Version};
-use beam_client_core::{LoadId};
+use beam_client_core::LoadId;
 use beam_rdf::batch::FactPosition;
 use beam_wire::{Epoch, LogIndex};
 use std::io;

@@ -1,8 +1,8 @@
 //! Writes batches of facts through the SDK, many transactions in flight.
 
-use beam_client_core::internal::FileLoadCalls;
 use beam_client::{Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress};
-use beam_client_core::{NamedLoad};
+use beam_client_core::NamedLoad;
+use beam_client_core::internal::FileLoadCalls;
 use beam_rdf::batch::{Batch, BatchError, Batches, FactPosition};
 use futures::TryStreamExt;
 

@@ -5,11 +5,11 @@
 //! are stored once. Before a record is used, two checks protect from skipping facts that are missing: the database still has the version that
 //! the facts are in, and one of them; and the file still begins with the same facts.
 
-use beam_wire::env::files::{self, Writers};
 use beam_client::{Client, ClientError};
-use beam_client_core::{LoadId};
+use beam_client_core::LoadId;
 use beam_rdf::batch::FactPosition;
 use beam_rdf::write::text;
+use beam_wire::env::files::{self, Writers};
 use beam_wire::message::api::Shape;
 use beam_wire::own::own_statement;
 use beam_wire::{Code, Epoch, LogIndex, Position, Term, Version};

@@ -1,6 +1,5 @@
 //! A load in one transaction: one that replaces a graph, one through a gateway, or one under shapes, which the files must keep as a whole.
 
-use beam_client_core::internal::NamedLoadCalls;
 use crate::findings::Findings;
 use crate::job::{HOW_TO_SKIP, Job, Mode, Summary, name_in_history};
 use crate::numbers::Numbers;
@@ -8,7 +7,8 @@ use crate::plural::count;
 use crate::transaction::{Bulk, ReadFile, ReplaceError, add, replace};
 use anyhow::{Context, Result, bail};
 use beam_client::{BulkTransaction, Client, ClientError, Receipt, SHAPES_GRAPH};
-use beam_client_core::{NamedLoad};
+use beam_client_core::NamedLoad;
+use beam_client_core::internal::NamedLoadCalls;
 use beam_rdf::read::ReadError;
 use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term};

@@ -8,7 +8,7 @@
 //! only if it must, and one without a supervisor never.
 
 use super::list::Quarantine;
-use super::running::{Running, Shared, Computation, Thread};
+use super::running::{Computation, Running, Shared, Thread};
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::contain::Incident;

@@ -6,10 +6,10 @@
 
 mod fill;
 
-use beam_wire::internal::EnvInternals;
 use super::read::{CHUNK_BYTES, Quad, Quads, ReadError};
 use beam_wire::command::Builder;
 use beam_wire::env::Env;
+use beam_wire::internal::EnvInternals;
 use fill::{Filled, Outcome, Piece, Rules};
 use futures::stream::{self, Stream, StreamExt};
 use std::collections::VecDeque;

@@ -222,8 +222,7 @@ impl Node {
         let guard = quarantine::start(&env, &node.name, options.data.as_deref(), options.watch).await;
         let scratch_directory = options.data.clone().unwrap_or_else(std::env::temp_dir);
         let trust = Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
-        let roles =
-            Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone(), options.audit);
+        let roles = Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone(), options.audit);
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks().serve("node.vitals", vitals::watch(env.clone(), roles.clone(), options.memory)).detach();

@@ -9,7 +9,6 @@ mod renewals;
 
 pub use renewals::deliver_renewals;
 
-
 use anyhow::Result;
 use beam_certs::{
     Authority, CertError, CredentialFiles, Credentials, Issuer, RELOAD_INTERVAL, ROLL_AUTHORITY, Revocations, Validity,

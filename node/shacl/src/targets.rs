@@ -58,7 +58,9 @@ impl Validator<'_, '_> {
                 }
                 Ok(having)
             }
-            ShapeTarget::Having(property, direction) => Ok(nodes_in(&self.stated_step(property, *direction, nodes).await?)),
+            ShapeTarget::Having(property, direction) => {
+                Ok(nodes_in(&self.stated_step(property, *direction, nodes).await?))
+            }
             ShapeTarget::Query(query) => {
                 self.without_vocabulary(query, self.selected_among(query, query.among, nodes).await?).await
             }

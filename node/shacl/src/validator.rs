@@ -4,7 +4,7 @@ use super::classes::KnownClasses;
 use super::conformance::Verdicts;
 use super::facts::KnownFacts;
 use super::graph::obstacle;
-use super::model::{Arguments, PATH, PatternId, ShapeId, Shapes, THIS, ShapeTarget, VALUE};
+use super::model::{Arguments, PATH, PatternId, ShapeId, ShapeTarget, Shapes, THIS, VALUE};
 use super::report::Outcome;
 use beam_engine::parts::{
     Batch, Bits, Context, Cx, Dataset, Join, Prepared, Releaser, Var, VocabularyReader, lock, rows_for, sorted,

@@ -3,9 +3,9 @@
 use super::Result;
 use super::checkpoint::pack;
 use super::checksums::Checksum;
-use super::pending_deletes::WrittenTombstones;
 use super::draft::Draft;
 use super::layer::Layer;
+use super::pending_deletes::WrittenTombstones;
 use super::progress::{Clear, Progress};
 use super::state::State;
 use super::store::Store;

@@ -1,6 +1,5 @@
 //! Filling a store with data copied from other views, from a backup or from its old files, instead of from the log.
 
-use beam_wire::internal::FactInternals;
 use super::Result;
 use super::error::StorageError;
 use super::progress::Progress;
@@ -12,6 +11,7 @@ use super::whole::Origin;
 use beam_segments::keys::orders;
 use beam_segments::{Builder, Lifetimes, NEVER, Order, Segment, Table};
 use beam_wire::database::Catalog;
+use beam_wire::internal::FactInternals;
 use beam_wire::probe::{Branch, reached};
 use beam_wire::{LogIndex, Space, Term, TermId, codec};
 use bytes::Bytes;

@@ -4,7 +4,7 @@ use super::Result;
 use super::layer::Layer;
 use super::progress::{Clear, ClearedGraphs};
 use super::state::State;
-use beam_segments::{Block, Lifetimes, NEVER, Order, Segment, SegmentError, Table, LiveTable, Tombstones};
+use beam_segments::{Block, Lifetimes, LiveTable, NEVER, Order, Segment, SegmentError, Table, Tombstones};
 use beam_wire::settings::RESERVED;
 use beam_wire::{LogIndex, TermId};
 use immutable_chunkmap::map::MapS;

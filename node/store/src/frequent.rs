@@ -7,10 +7,10 @@
 //! Each view decides that by itself, and for ever. A copy inherits the decisions of its sources. The rows stay in the
 //! files until a merge drops them, but they are no longer kept up to date, and no reader may use them.
 
-use beam_wire::internal::FactInternals;
 use super::state::State;
 use super::{Layer, Result, Snapshot};
 use beam_segments::{Order, Segment, Table};
+use beam_wire::internal::FactInternals;
 use beam_wire::term::Family;
 use beam_wire::{Fact, TermId};
 use serde::{Deserialize, Serialize};

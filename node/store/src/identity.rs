@@ -1,8 +1,8 @@
 //! `view.txt`, which says what view a directory has, and `view.copy`, which tells damage to that file from the directory of another view.
 
-use beam_wire::env::files::{self, Writers};
 use super::error::{OpenError, StorageError};
 use super::open::{IDENTITY, LAYOUT};
+use beam_wire::env::files::{self, Writers};
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Point, Range, Space};
 use std::path::Path;

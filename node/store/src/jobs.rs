@@ -3,7 +3,6 @@
 //! No job changes what a reader finds. A [`Job`] writes its file without a lock, for as long as that takes; then the state is
 //! switched. A crash leaves a file that the next start removes.
 
-use beam_wire::internal::SizesInternals;
 use super::Result;
 use super::activity::Activity;
 use super::files::Held;
@@ -18,6 +17,7 @@ use crate::disk_space::{Reserve, SEGMENT_ONE_IN};
 use beam_segments::{MERGE_BYTES_PER_ID, Tombstones};
 use beam_wire::LogIndex;
 use beam_wire::env::Size;
+use beam_wire::internal::SizesInternals;
 use beam_wire::probe::{Branch, reached};
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -7,7 +7,7 @@ use super::layer::Layer;
 use super::state::State;
 use super::store::Store;
 use super::tombstones::Deletion;
-use super::versions::{Cursor, Selection, ScanStep};
+use super::versions::{Cursor, ScanStep, Selection};
 use beam_segments::{Block, Lifetimes, NEVER, Order, SegmentError, Surroundings, Table, Tombstone};
 use beam_wire::mutant::{Mutant, is_mutated};
 use beam_wire::probe::{Branch, Bug, is_planted, reached};

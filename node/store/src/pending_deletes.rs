@@ -11,7 +11,7 @@ use super::snapshot::Snapshot;
 use super::state::State;
 use super::store::Store;
 use super::tombstones::Deletion;
-use beam_segments::{Order, LiveTable, Tombstone, Tombstones};
+use beam_segments::{LiveTable, Order, Tombstone, Tombstones};
 use beam_wire::env::Size;
 use beam_wire::{Fact, LogIndex};
 use std::collections::BTreeMap;
@@ -64,7 +64,9 @@ impl PendingDeletes {
         let mut rows = Vec::new();
         let missing = large.find_rows(&Vec::from_iter((0..).zip(facts).map(deletion)), &mut rows)?;
         let mut outcomes = Vec::from_iter(
-            missing.iter().map(|orders| if orders.is_empty() { DeleteOutcome::Added } else { DeleteOutcome::InSmallLayer }),
+            missing
+                .iter()
+                .map(|orders| if orders.is_empty() { DeleteOutcome::Added } else { DeleteOutcome::InSmallLayer }),
         );
 
         for Tombstone { target, position, deleted: number } in rows {

@@ -244,7 +244,9 @@ impl Cursor {
     /// Reads at most one page of rows, unless it makes an excerpt of a dictionary that does not fit in memory.
     pub fn step(&mut self) -> Result<ScanStep> {
         Ok(match self.next_row()? {
-            ScanStep::Found(((terms, inserted), deleted)) => ScanStep::Found((self.0.restore(terms), inserted, deleted)),
+            ScanStep::Found(((terms, inserted), deleted)) => {
+                ScanStep::Found((self.0.restore(terms), inserted, deleted))
+            }
             ScanStep::Skipped => ScanStep::Skipped,
             ScanStep::End => ScanStep::End,
         })

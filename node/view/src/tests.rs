@@ -1,6 +1,5 @@
 //! Compares views with a model of them.
 
-use beam_wire::internal::PatternInternals;
 use self::model::{Attempt, Model};
 use super::apply::{Applied, Applier, ApplyError, ApplyOptions, Run};
 use super::integrity::{Scan, compute_checksums};
@@ -11,6 +10,7 @@ use beam_store::Frequent;
 use beam_store::checksums::{Checksum, ChecksumRanges, Unavailable, hash_fact};
 use beam_store::{FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions};
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::internal::PatternInternals;
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::Served;
 use beam_wire::{Code, DatabaseId, Fact, LogIndex, Range, Space, TermId, TransactionId};

@@ -119,9 +119,11 @@ impl<P: Clone + Send + Sync> Cache for Table<P> {
 
         let mut freed = 0;
         let swept = shelf.iter().map(|slot| match slot.get() {
-            Some(kept) if kept.is_used.swap(false, Relaxed) => {
-                OnceLock::from(CachedPage { page: kept.page.clone(), bytes: kept.bytes, is_used: AtomicBool::new(false) })
-            }
+            Some(kept) if kept.is_used.swap(false, Relaxed) => OnceLock::from(CachedPage {
+                page: kept.page.clone(),
+                bytes: kept.bytes,
+                is_used: AtomicBool::new(false),
+            }),
             unused => {
                 freed += unused.map_or(0, |kept| kept.bytes as usize);
                 OnceLock::new()

@@ -3,7 +3,7 @@
 #![no_main]
 
 use beam_fuzz::Limits;
-use beam_rdf::read::patch::{Block, Changes, Checks, RowBoundary, PatchReader};
+use beam_rdf::read::patch::{Block, Changes, Checks, PatchReader, RowBoundary};
 use beam_rdf::read::{Allowance, OddTerms};
 use beam_rdf::write::patch::PatchWriter;
 use beam_wire::Term;

@@ -4,9 +4,9 @@ use anyhow::{Context, Result, ensure};
 use beam_backup::Source;
 use beam_backup::directory::database::{Taken, back_up_database, base_in, check, log_in};
 use beam_backup::directory::fill::{FillError, fill};
-use beam_backup::restore::NewLog;
 use beam_backup::directory::restore;
 use beam_backup::directory::verify::verify_base;
+use beam_backup::restore::NewLog;
 use beam_client::{Client, Position, Version};
 use beam_log::types::LogNode;
 use beam_remote::log::RemoteLog;
@@ -278,7 +278,8 @@ async fn damage_is_named(world: SimWorld, backup: std::path::PathBuf) -> Result<
             ensure!(found.len() == 1 && found[0].0 == *piece, "byte {at} of {}: {found:?}", piece.file);
         }
         let view = tempfile::tempdir()?;
-        let refused = fill(&env, &backup, &base.cluster, &beam_backup::directory::base::EVERYTHING, view.path(), |_, _| {}).await;
+        let refused =
+            fill(&env, &backup, &base.cluster, &beam_backup::directory::base::EVERYTHING, view.path(), |_, _| {}).await;
         ensure!(matches!(refused, Err(FillError::Damaged { .. })), "{refused:?}");
         std::fs::write(&path, whole)?;
     }

@@ -1,12 +1,12 @@
 //! Certificates expire and are revoked while a cluster runs.
 
-use beam_wire::internal::DirectoryInternals;
 use anyhow::{Context, ensure};
 use beam_certs::{Credentials, Revocations, Revoked, days};
 use beam_control::expiry::survey;
 use beam_server::local::checks;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
+use beam_wire::internal::DirectoryInternals;
 use beam_wire::message::node::NodeRenewals;
 use beam_wire::{ClientRole, Name, Position, Role};
 use std::time::Duration;

@@ -3,10 +3,10 @@
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::Source;
 use beam_backup::directory::database::{Taken, back_up_database, check, log_in};
-use beam_backup::export::stopped::{StoppedError, StoppedViews};
 use beam_backup::directory::fill::fill;
-use beam_backup::restore::NewLog;
 use beam_backup::directory::restore;
+use beam_backup::export::stopped::{StoppedError, StoppedViews};
+use beam_backup::restore::NewLog;
 use beam_client::{Client, Position, Version};
 use beam_disk::sim::Loss;
 use beam_log::types::LogNode;

@@ -2,6 +2,7 @@
 
 use crate::erase::nodes_having;
 use anyhow::{Context, Result, ensure};
+use beam_backup::Source;
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Credentials, Keys};
 use beam_backup::continuous::catalog::Goal;
@@ -9,7 +10,6 @@ use beam_backup::continuous::drill::{Scratch, drill};
 use beam_backup::continuous::extract::extract;
 use beam_backup::continuous::standby::Limit;
 use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_backup::Source;
 use beam_backup::directory::database::{Taken, back_up_database, check};
 use beam_client::{Client, Position};
 use beam_control::erase::erase_database;

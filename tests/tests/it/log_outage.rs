@@ -1,8 +1,8 @@
 //! A failing log disk takes the log role out of service, and nothing else. The role returns by itself when the disk works again.
 
-use beam_client_core::internal::StatusCalls;
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;
+use beam_client_core::internal::StatusCalls;
 use beam_disk::sim::Loss;
 use beam_testbed::name;
 use beam_tests::{SimCluster, seconds, with_large_stack};

@@ -1,11 +1,11 @@
 //! Transactions over several calls. The simulator checks them under faults, and the tests of RDF4J through gateways.
 
-use beam_client_core::internal::OpenTransactionInternals;
 use crate::repartition::partition_into;
 use anyhow::{Context, Result, ensure};
 use beam_client::{
     Builder, Client, ClientError, Edit, GraphSet, Graphs, OpenTransaction, Position, Row, Scope, Statement,
 };
+use beam_client_core::internal::OpenTransactionInternals;
 use beam_disk::sim::Loss;
 use beam_testbed::name;
 use beam_tests::{SimCluster, ms, seconds, with_large_stack};

@@ -33,7 +33,8 @@ async fn follow(env: &Env, client: &Client, file: &Path, at_end: AtEnd) -> Resul
 
 /// Replaces the fact of each new patch by one with this round. A patch that is applied again then gets a second round.
 async fn consume(client: &Client, round: usize) -> Result<()> {
-    let update = format!("DELETE {{ ?s <urn:is> 'new' }} INSERT {{ ?s <urn:round> {round} }} WHERE {{ ?s <urn:is> 'new' }}");
+    let update =
+        format!("DELETE {{ ?s <urn:is> 'new' }} INSERT {{ ?s <urn:round> {round} }} WHERE {{ ?s <urn:is> 'new' }}");
     client.update(&update).await?;
     Ok(())
 }

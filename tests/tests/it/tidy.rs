@@ -1,5 +1,7 @@
 //! Rules for the source code: which crates may depend on which, and where tasks, clocks and randomness may be used.
 
+mod style;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -311,6 +313,18 @@ fn only_the_reader_of_earlier_layouts_uses_fjall() {
         "only the reader of earlier layouts uses fjall",
         violations(&product(), &["fjall::"], &["node/store/src/released/"]),
     );
+}
+
+#[test]
+fn only_the_wire_converts_placeholders_of_host_names() {
+    let words = ["Address::from(", "SocketAddr::from(&"];
+    assert_none("ask `Node::address()` for the real address", violations(&product(), &words, &["wire/src/"]));
+}
+
+#[test]
+fn no_item_is_hidden() {
+    let rule = "put what only Beam's programs need into a trait of the module `internal`";
+    assert_none(rule, violations(&product(), &["doc(hidden)"], &[]));
 }
 
 #[test]

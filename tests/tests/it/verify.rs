@@ -1,8 +1,8 @@
 //! Views with corrupt or divergent data are detected, named and rebuilt while queries continue.
 
-use beam_client_core::internal::StatusCalls;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
+use beam_client_core::internal::StatusCalls;
 use beam_control::verify::compare::What;
 use beam_control::verify::{Report, verify};
 use beam_disk::Disk;

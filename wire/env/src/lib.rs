@@ -13,9 +13,9 @@
 #![deny(missing_docs)]
 
 mod control;
-pub mod internal;
 mod dns;
 pub mod files;
+pub mod internal;
 mod random;
 pub mod runtime;
 mod sharded;

@@ -3,9 +3,9 @@
 //! The SDK does not export them, so they may change in any release.
 
 pub use crate::command::AccessPathInternals;
-pub use crate::command::BulkInternals;
 pub use crate::command::BuilderInternals;
+pub use crate::command::BulkInternals;
 pub use crate::fact::FactInternals;
 pub use crate::fact::PatternInternals;
-pub use crate::settings::RulesetInternals;
 pub use crate::settings::IsolationInternals;
+pub use crate::settings::RulesetInternals;

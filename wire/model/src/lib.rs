@@ -6,7 +6,6 @@
 #![deny(missing_docs)]
 
 pub mod codec;
-pub mod internal;
 pub mod command;
 pub mod database;
 pub mod error;
@@ -15,6 +14,7 @@ pub mod failure;
 pub mod graphs;
 pub mod identity;
 pub mod ids;
+pub mod internal;
 pub mod own;
 pub mod partitioning;
 pub mod set_hash;

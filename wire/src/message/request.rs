@@ -618,4 +618,3 @@ options! {
         1 required splits_loads: bool,
     }
 }
-

@@ -21,13 +21,13 @@ mod resolve;
 #[cfg(test)]
 mod tests;
 
-use crate::topology::Address;
-pub use follow::DirectoryFollowing;
 use super::Target;
 use crate::env::{DnsError, Env, SrvAnswer, Task, Watched};
 use crate::identity::Role;
 use crate::ids::Name;
+use crate::topology::Address;
 use crate::topology::{LiveTopology, service_name};
+pub use follow::DirectoryFollowing;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;

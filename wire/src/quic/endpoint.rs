@@ -1,6 +1,5 @@
 //! A UDP port for QUIC connections.
 
-use crate::internal::TlsInternals;
 use super::Tls;
 use super::congestion::CongestionConfig;
 use super::duplication::{DuplicatingSocket, LOOK_EVERY, Traffic};
@@ -8,6 +7,7 @@ use super::frame::reason;
 use crate::database::Grant;
 use crate::env::{Env, Watched};
 use crate::identity::Identity;
+use crate::internal::TlsInternals;
 use beam_env::transmit::TransmitBy;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{AsyncUdpSocket, VarInt};

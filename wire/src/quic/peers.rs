@@ -10,9 +10,9 @@ mod opened;
 mod outages;
 mod places;
 
-pub use neighbour::PeersSharing;
 pub(super) use lifetime::Lifetime;
 pub use neighbour::OwnNode;
+pub use neighbour::PeersSharing;
 pub(super) use neighbour::{Neighbour, Start};
 
 use super::frame::{Budget, FrameReader, FrameWriter, reason};

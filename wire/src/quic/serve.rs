@@ -1,6 +1,5 @@
 //! The server side of a call. The dispatcher checks permissions and deadlines before it invokes a service.
 
-use crate::internal::TasksInternals;
 use super::PeerInfo;
 use super::frame::{self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
 use super::untyped::{deadline, passed};
@@ -8,6 +7,7 @@ use crate::codec;
 use crate::database::Grant;
 use crate::env::Env;
 use crate::error::{CallError, Code};
+use crate::internal::TasksInternals;
 use crate::message::database::{DatabaseKey, InDatabase};
 use crate::message::hello::Hello;
 use crate::message::support::Support;

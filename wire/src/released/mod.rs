@@ -13,8 +13,8 @@ mod variants;
 pub(crate) use receive::to_current;
 pub use send::runs_whole_queries;
 pub(crate) use send::to_supported;
-pub use variants::packs_checkpoints;
 pub use template::{axioms_text, validation_text};
+pub use variants::packs_checkpoints;
 
 use crate::codec::{self, DecodeError};
 use crate::message::Call;

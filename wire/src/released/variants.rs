@@ -40,7 +40,8 @@ pub(super) fn to_current(kind: Kind, bytes: &[u8]) -> Result<Option<Translated>,
             translate(bytes, |ApiIndexes| Some(Translated::with_replies(ApiAllIndexes, |all| [all.of_text_indexes()])))
         }
         Kind::ApiHistory => translate(bytes, |history: ApiHistory| {
-            let request = ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads: true } };
+            let request =
+                ApiHistoryRows { history, listed: Vec::new(), options: HistoryOptions { splits_loads: true } };
             Some(Translated::with_replies(request, |rows| [History::from(rows)]))
         }),
         _ => Ok(None),
@@ -61,9 +62,9 @@ pub(super) fn to_variant(request: &Encoded, peer: &Support) -> Result<Option<Tra
             let indexes = indexes.iter().filter_map(|index| index.text()).collect();
             Some(Translated::with_replies(ViewIndexes { at, indexes }, |progress| [BuildProgress::from(progress)]))
         }),
-        Kind::ApiAllIndexes if !has_kind => {
-            translate(bytes, |ApiAllIndexes| Some(Translated::with_replies(ApiIndexes, |texts| [AllIndexes::from(texts)])))
-        }
+        Kind::ApiAllIndexes if !has_kind => translate(bytes, |ApiAllIndexes| {
+            Some(Translated::with_replies(ApiIndexes, |texts| [AllIndexes::from(texts)]))
+        }),
         // A node that knows no loads lists each transaction.
         Kind::ApiHistoryRows => translate(bytes, |ApiHistoryRows { history, listed, options }| {
             let rows_of = move |history| {

@@ -1,9 +1,9 @@
 //! Follows `topology.toml` while a process runs, and logs what each change has done.
 
-use crate::internal::LiveTopologyInternals;
 use super::{LiveTopology, Reloaded, read, read_text};
 use crate::env::Env;
 use crate::ids::Name;
+use crate::internal::LiveTopologyInternals;
 use crate::message::config::UnappliedTopology;
 use futures::{Stream, StreamExt};
 use std::path::PathBuf;

@@ -28,7 +28,6 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use live::LiveTopologyInternals;
 pub use additions::Additions;
 pub use address::{Address, InvalidAddress};
 pub use dns::TopologyDns;
@@ -37,6 +36,7 @@ pub use fault::{Fault, TopologyError};
 pub use federation::{Credential, Federation};
 pub use file::TopologyFile;
 pub use live::LiveTopology;
+pub use live::LiveTopologyInternals;
 pub use records::{AddressRecord, SrvRecord, TTL, host_name, node_of_host, service_name};
 pub use reload::{NotReloaded, Reloaded};
 

@@ -1,8 +1,8 @@
 //! Samples of the calls about open transactions.
 
-use beam_wire::internal::TransactionKeyInternals;
 use super::values::version;
 use super::{Samples, hex};
+use beam_wire::internal::TransactionKeyInternals;
 use beam_wire::message::open::*;
 use beam_wire::message::request::{
     ApiEvaluate, BeginOptions, CommitOptions, QueryBody, QueryOptions, TemplateGraphs, UpdateOptions,

@@ -1,15 +1,14 @@
 //! Samples of the requests that have options, with every option set.
 
-use beam_wire::message::loads::ApiHistoryRows;
-use beam_wire::message::history::{ApiHistory, Subset};
-use beam_wire::message::indexes::ViewAllIndexes;
-use beam_wire::message::view::ViewLastWrite;
 use super::values::version;
 use super::{Samples, hex, type_name};
 use beam_wire::message::Call;
 use beam_wire::message::api::Outcome;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::contain::ViewPieceOf;
+use beam_wire::message::history::{ApiHistory, Subset};
+use beam_wire::message::indexes::ViewAllIndexes;
+use beam_wire::message::loads::ApiHistoryRows;
 use beam_wire::message::log::LogTail;
 use beam_wire::message::notice::{Noticed, UnusableGeometries};
 use beam_wire::message::query::{Traversal, Wanted};
@@ -18,6 +17,7 @@ use beam_wire::message::scope::Scope;
 use beam_wire::message::split::{Cut, Offer, Split, SplitReply};
 use beam_wire::message::support::Support;
 use beam_wire::message::tagged::Encoded;
+use beam_wire::message::view::ViewLastWrite;
 use beam_wire::{Position, Range, Term, TermId, TransactionId};
 use std::fmt::Debug;
 use std::time::Duration;

@@ -1,11 +1,11 @@
 //! A change stream that returns each version in parts, and continues on another api node if its own fails.
 
-use beam_wire::internal::CallerInternals;
 use super::options::{After, FeedOptions};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::reach::Changes;
 use beam_wire::env::Env;
+use beam_wire::internal::CallerInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{FactChange, WatchReply, Watched};
 use beam_wire::message::database::InDatabase;

@@ -3,10 +3,10 @@
 //! A name means the live database. Only for an admin of all databases who reads an exact version, it means the database that had the name
 //! at that version. A recent catalog is enough to find a database, but only the latest one shows that there is none.
 
-use beam_wire::internal::HandleInternals;
-use beam_wire::internal::IncomingInternals;
 use super::{Database, Databases};
 use beam_wire::database::{self, Catalog};
+use beam_wire::internal::HandleInternals;
+use beam_wire::internal::IncomingInternals;
 use beam_wire::message::Call;
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, DatabaseName, LogIndex, Position, Version};

@@ -17,7 +17,6 @@ mod rows;
 mod times;
 mod undone;
 
-use beam_wire::internal::SubsetInternals;
 use crate::admit::Limit;
 use crate::database::did_not_exist;
 use crate::source::Sources;
@@ -27,6 +26,7 @@ use beam_fanout::position;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::Views;
 use beam_wire::env::Env;
+use beam_wire::internal::SubsetInternals;
 use beam_wire::message::history::Subset;
 use beam_wire::message::view::{GraphChoice, Span};
 use beam_wire::settings::RESERVED;

@@ -5,12 +5,12 @@
 //! - New prefixes, if several transactions are undone together with data. A load stores its prefixes after its facts,
 //!   so going back to the version of a load would otherwise keep the facts, and lose their prefixes.
 
-use beam_wire::internal::SubsetInternals;
 use super::loads::Chosen;
 use super::{IDLE_MAX, Past};
 use crate::write::{Privilege, Sender};
 use beam_engine::QueryError;
 use beam_fanout::past::ChangePages;
+use beam_wire::internal::SubsetInternals;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::history::Revert;

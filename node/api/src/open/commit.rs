@@ -6,9 +6,7 @@
 //! A node that does not hold the transaction cannot know whether a commit is still on its way to the log. So it searches the log, and
 //! aborts the transaction if it finds none. A commit that arrives after the abort is a duplicate of it, and fails.
 
-use beam_wire::internal::TransactionKeyInternals;
-use beam_wire::internal::IsolationInternals;
-use super::step::{ReplayLog, KeptStep, Progress, Writer};
+use super::step::{KeptStep, Progress, ReplayLog, Writer};
 use super::{Transaction, Transactions, lock};
 use crate::database::{Databases, Wanted};
 use crate::update::{Facts, Planner, refusal};
@@ -16,6 +14,8 @@ use crate::write::{AwaitVerdict, Order, Parts, Plan, PlannedWrite, Privilege, Re
 use beam_engine::{BATCH_MAX, Rights, Source};
 use beam_fanout::exposure::Origin;
 use beam_wire::command::Verdict;
+use beam_wire::internal::IsolationInternals;
+use beam_wire::internal::TransactionKeyInternals;
 use beam_wire::message::api::CommittedReply;
 use beam_wire::message::open::{ApiCommit, Opened, not_open};
 use beam_wire::message::request::CommitOptions;

@@ -6,7 +6,7 @@
 use super::{InUse, Transactions, lock};
 use crate::database::Database;
 use crate::update::{Planner, refusal};
-use beam_engine::{QueryError, Reads, Rights, DraftInput, Unwritten};
+use beam_engine::{DraftInput, QueryError, Reads, Rights, Unwritten};
 use beam_fanout::exposure::Origin;
 use beam_wire::message::open::{Opened, not_open};
 use beam_wire::{CallError, DatabaseName, Version};

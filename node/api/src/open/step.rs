@@ -9,7 +9,7 @@ use super::Transaction;
 use crate::update::{Planner, SearchAt, Searched, refusal};
 use crate::write::{Collected, Parts, Sender};
 use beam_engine::UnusableValues;
-use beam_engine::{ChangesSoFar, Draft, Held, Memory, DraftInput, edit_reads};
+use beam_engine::{ChangesSoFar, Draft, DraftInput, Held, Memory, edit_reads};
 use beam_fanout::exposure::Origin;
 use beam_fanout::lookup::Lookups;
 use beam_wire::command::JOINED_BYTES_MAX;

@@ -1,19 +1,19 @@
 //! The handlers of the calls about the whole cluster.
 
-use beam_wire::internal::HandleInternals;
 use super::Served;
 use crate::status::without_counts;
 use crate::write::Sender;
 use beam_wire::CallError;
+use beam_wire::internal::HandleInternals;
 use beam_wire::message::api::{ApiLoad, ApiPlace, ApiStatus};
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::database::{ApiChangeDatabase, ApiDatabases};
 use beam_wire::message::health::ApiHealth;
 use beam_wire::message::history::ApiVersionAt;
 use beam_wire::message::metrics::ApiMetrics;
-use beam_wire::message::query::ApiQueries;
 use beam_wire::message::open::ApiTransactions;
 use beam_wire::message::ownership::ApiBackupDetails;
+use beam_wire::message::query::ApiQueries;
 use beam_wire::message::repairs::ApiRepairs;
 use beam_wire::message::vitals::{ApiReady, ApiVitals, ApiVitalsReply};
 use beam_wire::quic::Handle;
@@ -31,7 +31,10 @@ pub(super) async fn databases(served: &Served<'_>, call: Handle<ApiDatabases>) -
     served.api.databases.list(call, served.deadline).await
 }
 
-pub(super) async fn change_database(served: &Served<'_>, call: &mut Handle<ApiChangeDatabase>) -> Reply<ApiChangeDatabase> {
+pub(super) async fn change_database(
+    served: &Served<'_>,
+    call: &mut Handle<ApiChangeDatabase>,
+) -> Reply<ApiChangeDatabase> {
     let databases = &served.api.databases;
     let sender = Sender::of_empty(&call.peer.identity, call.request.user.clone());
     let (version, dropped) = databases.default.writes.change_catalog(&call.request, &sender, served.deadline).await?;
@@ -105,4 +108,3 @@ pub(super) async fn backups(served: &Served<'_>, call: &mut Handle<ApiBackupDeta
 pub(super) async fn metrics(served: &Served<'_>, _: &mut Handle<ApiMetrics>) -> Reply<ApiMetrics> {
     Ok(served.api.status.metrics().await)
 }
-

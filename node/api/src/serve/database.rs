@@ -19,7 +19,10 @@ use beam_wire::quic::Handle;
 use beam_wire::quic::dispatch::Reply;
 use beam_wire::{CallError, Code};
 
-pub(super) async fn evaluate((served, database): InDatabase<'_>, call: &mut Handle<ApiEvaluate>) -> Result<(), CallError> {
+pub(super) async fn evaluate(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<ApiEvaluate>,
+) -> Result<(), CallError> {
     let origin = served.origin.clone();
     let Some(opened) = &call.request.options.open else { return database.queries.query(call, origin, None).await };
 
@@ -43,7 +46,10 @@ pub(super) async fn graph((served, database): InDatabase<'_>, call: &mut Handle<
     database.graphs.graph(call, served.deadline).await
 }
 
-pub(super) async fn version((served, database): InDatabase<'_>, call: &mut Handle<VersionRequest>) -> Reply<VersionRequest> {
+pub(super) async fn version(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<VersionRequest>,
+) -> Reply<VersionRequest> {
     let (versions, deadline) = (&database.queries.versions, served.deadline);
     versions.recent(deadline).await?;
     let VersionRequest { position, options } = &call.request;
@@ -69,19 +75,28 @@ pub(super) async fn modify((served, database): InDatabase<'_>, call: &mut Handle
     call.reply_encoded(&outcome.encode()).await
 }
 
-pub(super) async fn transact((served, database): InDatabase<'_>, call: &mut Handle<TransactRequest>) -> Reply<TransactRequest> {
+pub(super) async fn transact(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<TransactRequest>,
+) -> Reply<TransactRequest> {
     let sender = Sender::of_transact(&call.peer.identity, &call.request.options);
     crate::transact::transact(&database.writes, &call.request, &sender, served.deadline).await
 }
 
-pub(super) async fn add_prefixes((served, database): InDatabase<'_>, call: &mut Handle<ApiAddPrefixes>) -> Reply<ApiAddPrefixes> {
+pub(super) async fn add_prefixes(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<ApiAddPrefixes>,
+) -> Reply<ApiAddPrefixes> {
     // The text is this node's own, so it may write the settings for any writer.
     let request = adding_prefixes(&call.request);
     let sender = Sender::of_own_text(&call.peer.identity);
     Ok(database.updates.update(&request, &sender, served.origin.clone()).await?.reply.into())
 }
 
-pub(super) async fn committed((served, wanted): (&Served<'_>, Wanted), mut call: Handle<ApiCommitted>) -> Result<(), CallError> {
+pub(super) async fn committed(
+    (served, wanted): (&Served<'_>, Wanted),
+    mut call: Handle<ApiCommitted>,
+) -> Result<(), CallError> {
     let writes = &served.api.databases.default.writes;
     let reply = writes.committed(call.request.id, &wanted.name, served.deadline).await?;
     call.reply(&reply).await
@@ -91,15 +106,24 @@ pub(super) async fn past((served, database): InDatabase<'_>, _: &mut Handle<ApiP
     database.history.past(served.deadline).await
 }
 
-pub(super) async fn history((served, database): InDatabase<'_>, call: &mut Handle<ApiHistoryRows>) -> Reply<ApiHistoryRows> {
+pub(super) async fn history(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<ApiHistoryRows>,
+) -> Reply<ApiHistoryRows> {
     database.history.rows(&call.request, served.deadline).await
 }
 
-pub(super) async fn find_load((served, database): InDatabase<'_>, call: &mut Handle<ApiFindLoad>) -> Reply<ApiFindLoad> {
+pub(super) async fn find_load(
+    (served, database): InDatabase<'_>,
+    call: &mut Handle<ApiFindLoad>,
+) -> Reply<ApiFindLoad> {
     database.history.find_load(call.request.id, served.deadline).await
 }
 
-pub(super) async fn difference((served, database): InDatabase<'_>, call: Handle<DifferenceRequest>) -> Result<(), CallError> {
+pub(super) async fn difference(
+    (served, database): InDatabase<'_>,
+    call: Handle<DifferenceRequest>,
+) -> Result<(), CallError> {
     database.history.difference(call, served.deadline).await
 }
 
@@ -111,4 +135,3 @@ pub(super) async fn revert((served, database): InDatabase<'_>, call: Handle<Reve
 pub(super) async fn watch((_, database): InDatabase<'_>, call: Handle<WatchRequest>) -> Result<(), CallError> {
     database.watches.watch(call).await
 }
-

@@ -19,10 +19,10 @@ use beam_wire::message::indexes::ApiAllIndexes;
 use beam_wire::message::kind::{Admission, Server, about};
 use beam_wire::message::loads::{ApiFindLoad, ApiHistoryRows};
 use beam_wire::message::metrics::ApiMetrics;
-use beam_wire::message::query::ApiQueries;
 use beam_wire::message::open::{ApiBegin, ApiCommit, ApiKeepAlive, ApiRollback, ApiStep, ApiTransactions};
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::message::ownership::ApiBackupDetails;
+use beam_wire::message::query::ApiQueries;
 use beam_wire::message::repairs::ApiRepairs;
 use beam_wire::message::request::{
     ApiEvaluate, ApiModify, ApiPlan, DifferenceRequest, RevertRequest, TransactRequest, VersionRequest, WatchRequest,

@@ -24,7 +24,7 @@ use crate::settings::Settings;
 use crate::source::Sources;
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
-use crate::write::{AwaitVerdict, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes, CommittedWrite};
+use crate::write::{AwaitVerdict, CommittedWrite, Order, Plan, PlannedWrite, Replan, Route, Sender, Writes};
 use beam_engine::{ChangedFacts, Large, Limits, Text, Update, Web};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_quarantine::{in_database, update_text};

@@ -2,9 +2,9 @@
 //!
 //! After a timeout or a panic, a client must otherwise assume that its update may be committed.
 
-use beam_wire::internal::TasksInternals;
 use beam_remote::log::APPEND_TIMED_OUT;
 use beam_wire::env::Env;
+use beam_wire::internal::TasksInternals;
 use beam_wire::{CallError, Code};
 use futures::FutureExt;
 use futures::future::BoxFuture;

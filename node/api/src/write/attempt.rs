@@ -1,6 +1,5 @@
 //! One attempt at a planned write: the stages in their order, up to the verdict.
 
-use beam_wire::internal::ReceiptInternals;
 use super::SettingsWrite;
 use super::append::{AwaitVerdict, DependsOn, Growth, Outgoing};
 use super::decide::{Attempts, Sent};
@@ -11,6 +10,7 @@ use crate::admit::Turn;
 use crate::space::uncommitted::Hold;
 use beam_wire::command::{Builder, Command, Fence, Stamp, Verdict};
 use beam_wire::fact::GraphPattern;
+use beam_wire::internal::ReceiptInternals;
 use beam_wire::message::condition::Receipt;
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, LogIndex, Term, TransactionId, Version};

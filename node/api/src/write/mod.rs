@@ -44,7 +44,7 @@ pub(crate) use decide::Replan;
 pub(crate) use format::FormatInForce;
 pub(crate) use parts::{Collected, Parts};
 pub(crate) use planned::PlannedWrite;
-pub(crate) use run::{Order, Plan, Route, CommittedWrite};
+pub(crate) use run::{CommittedWrite, Order, Plan, Route};
 pub(crate) use sender::{Privilege, Sender};
 
 use crate::admit::Limit;

@@ -178,7 +178,8 @@ impl Run<'_> {
             Ok(Ended::Nothing(version)) => (None, Ok(CommittedWrite { version, verdict: None, plans: 0 })),
             Ok(Ended::Certain(version)) => (None, Ok(CommittedWrite { version, verdict: None, plans })),
             Ok(Ended::Judged(sent, at, verdict)) => {
-                let written = judge(at, verdict).map(|version| CommittedWrite { version, verdict: Some(verdict), plans });
+                let written =
+                    judge(at, verdict).map(|version| CommittedWrite { version, verdict: Some(verdict), plans });
                 (Some(Event::Judged(sent, verdict)), written)
             }
             Ok(Ended::Refused(error)) => (Some(Event::Refused), Err(error)),

@@ -1,7 +1,7 @@
 //! Who sends a write. Each call says that in its options, which are translated here and nowhere else.
 
-use beam_wire::internal::SubsetInternals;
 use beam_wire::command::Writer;
+use beam_wire::internal::SubsetInternals;
 use beam_wire::message::request::{RevertRequest, TransactOptions, UpdateOptions};
 use beam_wire::{ClientRole, Identity, Name};
 

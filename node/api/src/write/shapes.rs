@@ -88,7 +88,12 @@ impl ShapesInForce {
         state.known.take_if(|known| known.at.epoch != epoch);
         state
             .known
-            .get_or_insert_with(|| ShapesSnapshot { at, through: at.index, facts: [].into(), shapes: Ok(Arc::default()) })
+            .get_or_insert_with(|| ShapesSnapshot {
+                at,
+                through: at.index,
+                facts: [].into(),
+                shapes: Ok(Arc::default()),
+            })
             .clone()
     }
 
@@ -113,7 +118,11 @@ impl ShapesInForce {
 
 impl Writes {
     /// The shapes that this node takes to be in force for a write, and whether the write may have a stamp.
-    pub(super) async fn shapes_for(&self, write: &PlannedWrite, deadline: Instant) -> Result<(ShapesSnapshot, bool), CallError> {
+    pub(super) async fn shapes_for(
+        &self,
+        write: &PlannedWrite,
+        deadline: Instant,
+    ) -> Result<(ShapesSnapshot, bool), CallError> {
         if self.format.has_stamps(write.epoch).await == Some(true)
             && let Some(log) = self.versions.identity().await
         {
@@ -180,7 +189,12 @@ impl Writes {
     }
 
     /// The shapes at an entry that was fenced off. If they are the same, a priority entry has fenced it off.
-    pub(super) async fn after_fence(&self, old: &ShapesSnapshot, at: Version, deadline: Instant) -> Result<ShapesSnapshot, CallError> {
+    pub(super) async fn after_fence(
+        &self,
+        old: &ShapesSnapshot,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<ShapesSnapshot, CallError> {
         // What is ahead of the log was read in a database that another has replaced.
         self.shapes.state().known.take_if(|known| known.at == old.at && old.at >= at);
         let new = self.read_shapes(at, deadline).await?;
@@ -209,7 +223,12 @@ impl Writes {
     }
 
     /// The shapes of a version with a write laid over it.
-    pub(super) async fn shapes_after(&self, write: &Write, at: Version, deadline: Instant) -> Result<ShapesSnapshot, CallError> {
+    pub(super) async fn shapes_after(
+        &self,
+        write: &Write,
+        at: Version,
+        deadline: Instant,
+    ) -> Result<ShapesSnapshot, CallError> {
         let source = &self.sources.at(at, deadline);
         let old = self.shapes.known(at.epoch);
         let (facts, shapes) = match write.shape_facts(source).await {

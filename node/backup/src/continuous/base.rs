@@ -64,7 +64,11 @@ pub struct BaseWriter<'a, V> {
 impl<V: Views> BaseWriter<'_, V> {
     /// Writes a base. `archived` returns once the bucket has the entries up to a version. Views that fail are added to `avoided`, and
     /// come last in the next attempt.
-    pub async fn write<F>(&self, avoided: &mut BTreeSet<Name>, archived: impl FnOnce(Version) -> F) -> Result<StoredBase>
+    pub async fn write<F>(
+        &self,
+        avoided: &mut BTreeSet<Name>,
+        archived: impl FnOnce(Version) -> F,
+    ) -> Result<StoredBase>
     where
         F: Future<Output = Result<()>>,
     {

@@ -2,7 +2,7 @@
 
 use super::catalog::{Catalog, EpochRecord, Span, Timeline};
 use super::keys::fingerprint;
-use super::names::{ChunkName, Link, EntryHash, new_id};
+use super::names::{ChunkName, EntryHash, Link, new_id};
 use super::{ContinuousError, Result};
 use crate::bucket::{Bucket, BucketError};
 use beam_wire::command::Stamp;

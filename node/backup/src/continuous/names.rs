@@ -92,8 +92,13 @@ impl ChunkName {
     pub(super) fn parse(name: &str) -> Option<ChunkName> {
         let ([epoch, last, first, time, id], link) = match numbers(name, LOG) {
             Some([epoch, last, first, time, id, earliest, claim, keys, before, after]) => {
-                let link =
-                    Link { earliest: Timestamp(earliest), claim, keys, before: EntryHash(before), after: EntryHash(after) };
+                let link = Link {
+                    earliest: Timestamp(earliest),
+                    claim,
+                    keys,
+                    before: EntryHash(before),
+                    after: EntryHash(after),
+                };
                 ([epoch, last, first, time, id], Some(link))
             }
             None => (numbers(name, LOG)?, None),

@@ -162,7 +162,12 @@ impl RecoveredLog {
     fn by(plan: &Plan, survey: &Survey) -> Option<RecoveredLog> {
         let order = plan.orders.first()?;
         if let RecoverPart::Found { base, epochs, log } = &order.part {
-            return Some(RecoveredLog { log: *log, epochs: epochs.clone(), last: base.version, committed: base.version.index });
+            return Some(RecoveredLog {
+                log: *log,
+                epochs: epochs.clone(),
+                last: base.version,
+                committed: base.version.index,
+            });
         }
 
         let Source::Log { last, committed, .. } = plan.source else { return None };

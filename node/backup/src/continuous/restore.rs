@@ -18,7 +18,7 @@ use super::pins::Pin;
 use super::{ContinuousError, Result};
 use crate::bucket::{Bucket, BucketError};
 use crate::restore::identity::new_epoch_after;
-use crate::restore::{Relation, Restored, NewLog};
+use crate::restore::{NewLog, Relation, Restored};
 use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;

@@ -5,7 +5,7 @@ use super::combine::combine;
 use super::due::{Due, Inspection, is_from_future};
 use super::names::BaseName;
 use super::progress::{Progress, Work};
-use super::writer::{Line, Writer, StoredBase};
+use super::writer::{Line, StoredBase, Writer};
 use super::{CLOCK_SKEW_MAX, ContinuousError, Result, drill, now};
 use beam_remote::view::Views;
 use beam_wire::message::backup::DrillReport;
@@ -134,7 +134,10 @@ impl<'a, V: Views> Upkeep<'a, V> {
     async fn finished_erasure(&self) -> Option<LogIndex> {
         let Writer { env, source, .. } = *self.writer;
         let erasure = self.progress.state.read(|state| state.erasure)?;
-        crate::directory::write::first(env, &source.log, source.idle).await.is_ok_and(|first| first > erasure).then_some(erasure)
+        crate::directory::write::first(env, &source.log, source.idle)
+            .await
+            .is_ok_and(|first| first > erasure)
+            .then_some(erasure)
     }
 
     /// Returns whether a drill has failed, or passed again, since the last call.

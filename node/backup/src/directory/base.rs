@@ -10,7 +10,7 @@ use super::manifest::{ManifestError, at, read_sealed, write_sealed};
 use super::segment;
 use beam_disk::private;
 use beam_remote::copy::progress::Unfinished;
-use beam_remote::copy::target::{FactVersion, CopyDestination};
+use beam_remote::copy::target::{CopyDestination, FactVersion};
 use beam_view::verdicts::checkpoint::version_among;
 use beam_view::verdicts::evict::first_evicted_among;
 use beam_wire::database::{Catalog, DatabaseId};

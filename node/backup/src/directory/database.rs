@@ -8,12 +8,12 @@
 //! The log is backed up while the base is copied, so that no entry is truncated before it is in the backup. The database can be
 //! restored to any index from that of the base to the last one of the log. Another run extends the log.
 
-use crate::Source;
 use super::base::{Base, BaseManifest, EVERYTHING, Whole};
 use super::manifest::{Locked, Manifest, ManifestError, at};
 use super::no_quorum::{back_up_survivors, is_replacing, next_in, replace_by_next};
 use super::stalled::{ViewsWith, all_advance, begin_at, newest_version};
 use super::write::{self, Added, BackupError, back_up};
+use crate::Source;
 use beam_disk::private;
 use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::receive::Bootstrap;

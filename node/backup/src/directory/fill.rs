@@ -3,7 +3,7 @@
 
 use super::base::{self, Piece};
 use super::database::{DatabaseError, base_in, check};
-use beam_remote::copy::target::{FactVersion, CopyDestination};
+use beam_remote::copy::target::{CopyDestination, FactVersion};
 use beam_segments::keys::Order;
 use beam_store::{OpenError, StorageError, Store, StoreOptions, orders};
 use beam_view::StoreTarget;

@@ -12,12 +12,12 @@
 
 use super::base::{Base, EVERYTHING};
 use super::database::{DatabaseError, Taken, base_in, check, log_in, open_base};
-use crate::Source;
 use super::manifest::ManifestError::NoBackup;
 use super::manifest::{Manifest, at, sync_directory};
 use super::place;
 use super::stalled::{ViewsWith, begin_at, newest_version};
 use super::write::{Added, BackupError, Writer, back_up};
+use crate::Source;
 use beam_disk::private;
 use beam_remote::copy::receive::Bootstrap;
 use beam_remote::log::RemoteLog;

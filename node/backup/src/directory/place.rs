@@ -3,9 +3,9 @@
 //! It is written after the manifest. Older releases do not write it, and an interrupted run leaves it behind: then the backup's
 //! last entry with data is the proof.
 
-use beam_wire::env::files::{self, Writers};
 use super::chunk;
 use super::manifest::{Manifest, ManifestError, at};
+use beam_wire::env::files::{self, Writers};
 use beam_wire::message::log::{LogIdentity, Place, Proposed};
 use beam_wire::{LogIndex, Version};
 use std::path::Path;

@@ -1,20 +1,20 @@
 //! A backup in a directory, for nodes that restore it by themselves as they do a continuous one.
 
-use crate::restore::consent::{Extent, is_write};
-use crate::restore::identity::descends_from;
-use crate::restore::source::other_log;
-use crate::restore::{Consent, Progress, Relation, Restored, RunningLog, NewLog};
-use crate::directory::RestoreError;
-use crate::directory::restore_log::write_log;
-use crate::directory::base::BaseManifest;
 use crate::continuous::ContinuousError;
 use crate::continuous::catalog::Goal;
 use crate::continuous::replay::Stretches;
 use crate::continuous::restore::ViewTarget;
+use crate::directory::RestoreError;
+use crate::directory::base::BaseManifest;
 use crate::directory::database::{base_in, check, log_in};
 use crate::directory::fill::{FillError, fill_store};
 use crate::directory::manifest::{ChunkRecord, Manifest};
+use crate::directory::restore_log::write_log;
 use crate::directory::{chunk, place};
+use crate::restore::consent::{Extent, is_write};
+use crate::restore::identity::descends_from;
+use crate::restore::source::other_log;
+use crate::restore::{Consent, NewLog, Progress, Relation, Restored, RunningLog};
 use beam_store::Store;
 use beam_view::ViewOptions;
 use beam_wire::env::Env;

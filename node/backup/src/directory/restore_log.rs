@@ -3,7 +3,7 @@
 use super::manifest::{Manifest, ManifestError};
 use super::{chunk, place};
 use crate::restore::identity::new_epoch_after;
-use crate::restore::{Relation, Restored, NewLog};
+use crate::restore::{NewLog, Relation, Restored};
 use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;

@@ -2,10 +2,10 @@
 
 use super::chunk::is_chunk_name;
 use super::manifest::{Locked, Manifest, ManifestError};
-use crate::directory::{RestoreError, restore};
-use crate::restore::{Restored, NewLog};
 use super::verify::verify;
 use super::write::Writer;
+use crate::directory::{RestoreError, restore};
+use crate::restore::{NewLog, Restored};
 use beam_disk::Directory;
 use beam_log::storage::options::StoreOptions;
 use beam_log::storage::store::LogStore;

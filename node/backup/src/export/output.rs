@@ -1,12 +1,12 @@
 //! Where an export is written: a file, which gets its name when it is complete, or stdout. The extension says how it is compressed.
 
+use beam_wire::env::files::{self, Draft, Writers};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
-use std::path::Path;
-use beam_wire::env::files::{self, Draft, Writers};
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 
 /// Facts are written in small pieces.
 const BUFFER_BYTES: usize = 256 << 10;

@@ -4,10 +4,10 @@
 //! complete. `docs/data/load.md` describes the columns.
 
 use super::FactWriter;
-use beam_wire::env::files::{directory_of, sync_directory};
 use beam_functions::Value;
 use beam_rdf::quads::QuadsError;
 use beam_rdf::write::text;
+use beam_wire::env::files::{directory_of, sync_directory};
 use beam_wire::term::{Direction, TermError, XSD};
 use beam_wire::{Fact, Term, TermId, Version};
 use parquet::basic::Compression;

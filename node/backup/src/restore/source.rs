@@ -1,11 +1,11 @@
 //! The backup that a node restores: a continuous one, or one in a directory.
 
-use crate::directory::DirectoryBackup;
-use super::{Consent, Progress, Relation, Restored, NewLog};
+use super::{Consent, NewLog, Progress, Relation, Restored};
 use crate::bucket::Bucket;
 use crate::continuous::ContinuousError;
 use crate::continuous::catalog::{Catalog, Goal, Point};
 use crate::continuous::restore::{ViewFill, choose_point, restore_log};
+use crate::directory::DirectoryBackup;
 use beam_view::ViewOptions;
 use beam_wire::env::Env;
 use beam_wire::message::log::LogProveReply;

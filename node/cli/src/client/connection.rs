@@ -1,24 +1,24 @@
 //! How commands connect to a cluster: topology, certificate, and the client SDK.
 
-use beam_wire::internal::TlsInternals;
-use beam_wire::topology::{Address, Node};
-use beam_wire::internal::LiveTopologyInternals;
-use beam_wire::internal::PeersInternals;
-use beam_wire::internal::DirectoryFollowing;
-use beam_client_core::internal::ClientInternals;
 use crate::output::logging::note;
 use crate::process::signals::StopSignals;
 use anyhow::{Context, Result, anyhow, bail};
 use beam_certs::CredentialFiles;
 use beam_client::{Client, ClientConfig, ConfigError, config};
+use beam_client_core::internal::ClientInternals;
 use beam_remote::log::RemoteLog;
 use beam_server::local::{DATA, lock};
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
+use beam_wire::internal::DirectoryFollowing;
+use beam_wire::internal::LiveTopologyInternals;
+use beam_wire::internal::PeersInternals;
+use beam_wire::internal::TlsInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::allow::may;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers, Tls};
 use beam_wire::topology::Additions;
+use beam_wire::topology::{Address, Node};
 use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{CallError, Code, Identity, Name, Role};
 use futures::FutureExt;

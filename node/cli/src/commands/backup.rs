@@ -7,15 +7,14 @@ mod inspect;
 pub mod restoring;
 mod write;
 
-
 use crate::client::connection::{Connection, topology_at};
 use crate::options::report::Report;
 use crate::process::threads::runtime;
 use anyhow::{Context, Result, bail, ensure};
+use beam_backup::Source;
 use beam_backup::bucket::{Bucket, Keys};
 use beam_backup::continuous::drill::{self, Scratch};
 use beam_backup::continuous::prune;
-use beam_backup::Source;
 use beam_control::partitions::describe;
 use beam_load::plural::count;
 use beam_remote::view::RemoteViews;

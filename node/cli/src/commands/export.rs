@@ -4,8 +4,8 @@ use beam_client_core::internal::CatalogCalls;
 mod target;
 
 use super::backup::bucket::BucketArgs;
-use crate::client::nodes::position_of;
 use crate::client::connection::{Connection, topology_at};
+use crate::client::nodes::position_of;
 use crate::exit::ExitCode;
 use crate::options::database::DatabaseArg;
 use crate::options::iri::{GraphUse, IriOption};
@@ -40,7 +40,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use target::{Format, ExportOutput};
+use target::{ExportOutput, Format};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -205,7 +205,13 @@ async fn restore(env: &Env, args: &Args, url: &str) -> Result<Extract> {
 }
 
 /// Exports from the directories of stopped views, or from a backup.
-async fn export_stopped(args: &Args, format: Format, mut target: ExportOutput, name: &str, bar: ProgressBar) -> Result<()> {
+async fn export_stopped(
+    args: &Args,
+    format: Format,
+    mut target: ExportOutput,
+    name: &str,
+    bar: ProgressBar,
+) -> Result<()> {
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     let began = env.now();
     let stopped = match &args.from {

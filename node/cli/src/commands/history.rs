@@ -1,6 +1,5 @@
 //! `beam history`: who changed what and when, and the changes themselves.
 
-use beam_client_core::internal::HistoryCalls;
 use crate::options::database::DatabaseConnection;
 use crate::options::past::{Facts, TIMEOUT, Transactions, line};
 use crate::options::report::Output;
@@ -8,8 +7,9 @@ use crate::options::sparql::known_prefixes;
 use crate::process::threads::runtime;
 use anyhow::Result;
 use beam_client::{Client, History};
-use beam_client_core::{HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord};
 use beam_client::{Position, Subset, TransactionRecord, Version, When};
+use beam_client_core::internal::HistoryCalls;
+use beam_client_core::{HistoryPage, HistoryRow, HistoryRows, LoadId, LoadRecord};
 use beam_load::plural::count;
 use beam_rdf::history as documents;
 use beam_rdf::prefixes::Prefixes;

@@ -1,9 +1,9 @@
 //! `beam inference check`: lists the axioms that queries do not follow.
 
 use crate::client::nodes::position_of;
-use crate::output::results::{Format, Found, print};
 use crate::options::database::{DatabaseConnection, option_in_hints};
 use crate::options::sparql;
+use crate::output::results::{Format, Found, print};
 use crate::process::threads::runtime;
 use anyhow::{Context, Result};
 use beam_client::{Ruleset, Settings, Statement};

@@ -3,7 +3,6 @@
 mod monitoring;
 mod turns;
 
-use beam_wire::internal::LiveTopologyInternals;
 use crate::client::connection::{default_node_certs, resolver, topology_at};
 use crate::exit::with_port_hint;
 use crate::options::audit::AuditArgs;
@@ -18,6 +17,7 @@ use beam_quarantine::HUNG_AFTER;
 use beam_server::node::{Ending, Node, NodeOptions, Readiness};
 use beam_wire::Name;
 use beam_wire::env::{Env, Watched};
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::topology::Additions;
 use beam_wire::topology::{LiveTopology, TopologyFile};
 use monitoring::Monitoring;

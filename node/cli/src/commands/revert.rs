@@ -1,8 +1,5 @@
 //! `beam revert`: undoes transactions by a new one.
 
-use beam_client_core::internal::RevertCalls;
-use beam_client_core::internal::NotUndoneCalls;
-use beam_client_core::internal::HistoryCalls;
 use crate::options::confirm::{confirm, refuse};
 use crate::options::database::{DatabaseConnection, option_in_hints};
 use crate::options::past::{Facts, TIMEOUT, Transactions, line};
@@ -12,7 +9,10 @@ use crate::output::logging::note;
 use crate::process::threads::runtime;
 use anyhow::{Result, anyhow};
 use beam_client::{Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, Subset, When};
-use beam_client_core::{LoadId};
+use beam_client_core::LoadId;
+use beam_client_core::internal::HistoryCalls;
+use beam_client_core::internal::NotUndoneCalls;
+use beam_client_core::internal::RevertCalls;
 use beam_load::plural::count;
 use beam_rdf::history as documents;
 use beam_rdf::prefixes::Prefixes;

@@ -3,14 +3,14 @@
 use beam_client_core::internal::CatalogCalls;
 mod software;
 
-use beam_client_core::internal::StatusCalls;
-use beam_client_core::internal::BackupCalls;
 use crate::client::connection::Connection;
 use crate::exit::ExitCode;
 use crate::options::report::Output;
 use crate::process::threads::runtime;
 use anyhow::Result;
 use beam_client::{ApiHealthReply, Client, ClientError, Past, Suspect};
+use beam_client_core::internal::BackupCalls;
+use beam_client_core::internal::StatusCalls;
 use beam_control::coverage::text::datacenters;
 use beam_control::coverage::{Newest, Spare};
 use beam_control::expiry::{Expiring, survey};

@@ -3,10 +3,10 @@
 use super::Options;
 use super::tour::{PATIENCE, Tour};
 use anyhow::{Context, Result, bail};
+use beam_backup::Source;
 use beam_backup::bucket::{Bucket, Credentials, Keys};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::writer::{WriterOptions, follow};
-use beam_backup::Source;
 use beam_client::{Client, LogIndex, OnConflict, Position, Revert, Subset, Version};
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;

@@ -36,7 +36,7 @@ fn with_option(command: Command) -> Command {
 mod tests {
     use crate::arguments::command;
     use crate::output::results::Format;
-    
+
     use crate::options::report::Output;
 
     /// The commands without a report, and what they do instead.

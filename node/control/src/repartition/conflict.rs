@@ -54,7 +54,8 @@ struct LastHoldings {
 impl ConflictDetector {
     /// Starts from the views that the plan was made from.
     pub(super) fn new(layout: Layout, targets: &[WantedRanges]) -> ConflictDetector {
-        let known = |target: &WantedRanges| (target.node.clone(), LastHoldings::default().updated(target, &target.views));
+        let known =
+            |target: &WantedRanges| (target.node.clone(), LastHoldings::default().updated(target, &target.views));
         ConflictDetector { layout, nodes: targets.iter().map(known).collect() }
     }
 

@@ -79,7 +79,9 @@ impl Nodes {
                 }
                 RepartitionStep::Wait => Vec::new(),
                 RepartitionStep::Hold(orders) => self.order(orders, |serves| ViewHold { serves }).await?,
-                RepartitionStep::Drop(orders) if is_verified => self.order(orders, |serves| ViewDrop { serves }).await?,
+                RepartitionStep::Drop(orders) if is_verified => {
+                    self.order(orders, |serves| ViewDrop { serves }).await?
+                }
                 // That takes a while: check all nodes again before anything is deleted.
                 RepartitionStep::Drop(_) => {
                     self.verify(targets).await?;

@@ -49,7 +49,10 @@ impl Compiler<'_> {
         // The hint is spent once any of its variables is bound, so it cannot follow the filter.
         let binds: Bits = sides.iter().map(|side| side.var).chain([number]).collect();
         let needs = Bits::from_iter(source);
-        add_hint(block, hint.steps.into_iter().map(|step| JoinStep { binds: binds.clone(), needs: needs.clone(), ..step }));
+        add_hint(
+            block,
+            hint.steps.into_iter().map(|step| JoinStep { binds: binds.clone(), needs: needs.clone(), ..step }),
+        );
 
         let mut is_first = Expression::Literal(false.into());
         for (position, Side { conditions, .. }) in sides.into_iter().enumerate().rev() {

@@ -14,7 +14,7 @@ use super::formulas::Constant;
 use super::templates::Reruns;
 use crate::context::experience::JoinId;
 use crate::context::join_cache::Runs;
-use crate::plan::{Action, Consumer, Join, Modifier, Node, Role, JoinStep, Subquery};
+use crate::plan::{Action, Consumer, Join, JoinStep, Modifier, Node, Role, Subquery};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use std::collections::BTreeMap;

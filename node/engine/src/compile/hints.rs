@@ -7,7 +7,7 @@ use crate::algebra::rewrite::Optimization;
 use crate::context::join_cache::Runs;
 use crate::operators::search::filters::{PROBES_MAX, Probe, tested};
 use crate::operators::spatial::SpatialPattern;
-use crate::plan::{Action, Join, Modifier, Node, Role, JoinStep, Subquery, Triple};
+use crate::plan::{Action, Join, JoinStep, Modifier, Node, Role, Subquery, Triple};
 use crate::rows::batch::{Batch, Var};
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;

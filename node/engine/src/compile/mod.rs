@@ -42,7 +42,7 @@ use crate::limits::memory::Held;
 use crate::limits::meter::Meter;
 use crate::operators::search::filters::Probe;
 use crate::operators::spatial::Vicinity;
-use crate::plan::{Action, Modifier, Node, Sort, JoinStep};
+use crate::plan::{Action, JoinStep, Modifier, Node, Sort};
 use crate::rows::batch::{UNDECIDED, Var};
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;
@@ -377,7 +377,8 @@ impl Write for Label {
 
 /// Whether a pattern is the only step of its join, so that nothing travels with it to the views.
 fn has_lone_pattern(node: &Node) -> bool {
-    let is_below = |step: &JoinStep| matches!(&step.action, Action::Subquery(subquery) if has_lone_pattern(&subquery.node));
+    let is_below =
+        |step: &JoinStep| matches!(&step.action, Action::Subquery(subquery) if has_lone_pattern(&subquery.node));
     match node {
         Node::Modified { input, .. } => has_lone_pattern(input),
         Node::Join(join) => {

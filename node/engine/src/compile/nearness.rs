@@ -140,7 +140,11 @@ impl Compiler<'_> {
     }
 
     /// The BIND of a variable that nothing else can bind: the steps before it, its own step, and its code.
-    fn only_bind<'s>(&self, steps: &'s [JoinStep], var: Var) -> Result<Option<(&'s [JoinStep], &'s JoinStep, &'s Code)>> {
+    fn only_bind<'s>(
+        &self,
+        steps: &'s [JoinStep],
+        var: Var,
+    ) -> Result<Option<(&'s [JoinStep], &'s JoinStep, &'s Code)>> {
         self.meter.spend(VISIT_STEPS * steps.len())?;
         if self.outer.maybe.contains(var) || self.beside.maybe.contains(var) {
             return Ok(None);

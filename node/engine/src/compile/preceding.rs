@@ -9,7 +9,7 @@ use super::Compiler;
 use super::block::Block;
 use crate::Result;
 use crate::plan::provider::Demand;
-use crate::plan::{Action, Join, Mode, Node, JoinStep};
+use crate::plan::{Action, Join, JoinStep, Mode, Node};
 use crate::rows::bits::Bits;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Pattern};

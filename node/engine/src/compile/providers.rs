@@ -9,7 +9,7 @@ use crate::data::site::Site;
 use crate::operators::search::TextSearch;
 use crate::operators::service::{OuterTerm, Service};
 use crate::plan::provider::{Demand, RowProvider};
-use crate::plan::{Action, Join, Node, JoinStep};
+use crate::plan::{Action, Join, JoinStep, Node};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use crate::{QueryError, Result};

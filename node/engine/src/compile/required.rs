@@ -5,7 +5,7 @@ use super::Compiler;
 use super::block::Block;
 use crate::Result;
 use crate::algebra::rewrite::Optimization;
-use crate::plan::{Action, Mode, JoinStep};
+use crate::plan::{Action, JoinStep, Mode};
 use crate::rows::bits::Bits;
 use beam_sparql::algebra::{Element, Expression, Pattern};
 use oxrdf::Variable;

@@ -10,7 +10,7 @@ use crate::data::site::Site;
 use crate::operators::spatial::{SpatialPattern, Vicinity};
 use crate::plan::expression::{Anchor, Code};
 use crate::plan::nearest::Nearest;
-use crate::plan::{Action, Join, Modifier, Node, Sort, JoinStep, Triple};
+use crate::plan::{Action, Join, JoinStep, Modifier, Node, Sort, Triple};
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;

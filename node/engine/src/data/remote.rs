@@ -1,6 +1,5 @@
 //! Data on other nodes, read by look-ups.
 
-use beam_wire::internal::SizesInternals;
 use super::indexes::{Indexes, Proposed, WindowObjects};
 use super::overlay::Planned;
 use super::source::{BATCH_MAX, Fragments, Source};
@@ -12,6 +11,7 @@ use crate::{QueryError, Result};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{Fact, Pattern};
+use beam_wire::internal::SizesInternals;
 use beam_wire::message::query::Estimate;
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::spatial::{WINDOWS_MAX, Window, WindowReply, WindowResult, WindowSearch};

@@ -9,13 +9,13 @@
 //! A read is recorded with its graph, if it has one. For a caller with rights on some graphs, "any graph" means each of those, so no
 //! write that the caller cannot see affects the read set.
 
-use beam_wire::internal::AccessPathInternals;
 use super::rights::{Rights, single};
 use beam_wire::TermId;
 use beam_wire::command::{AccessPath, READS_MAX};
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::graphs::only;
+use beam_wire::internal::AccessPathInternals;
 use beam_wire::message::scope::GRAPHS_MAX;
 use beam_wire::settings::RESERVED;
 use std::collections::{BTreeSet, HashSet};

@@ -11,7 +11,7 @@ use crate::Result;
 use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::data::site::Site;
-use crate::plan::{Group, Node, JoinStep, Triple};
+use crate::plan::{Group, JoinStep, Node, Triple};
 use crate::rows::batch::{Batch, Rows, Var};
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;

@@ -15,7 +15,7 @@ use crate::context::join_cache::{HashTable, Origin, TableKey, TableState};
 use crate::context::slices::Slices;
 use crate::context::table::Table;
 use crate::plan::expression::Expression;
-use crate::plan::{Action, Join, Mode, JoinCursor, JoinStep};
+use crate::plan::{Action, Join, JoinCursor, JoinStep, Mode};
 use crate::rows::batch::{Batch, KEY, Rows, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, UNBOUND};

@@ -10,7 +10,7 @@ use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::context::table::Table;
 use crate::limits::memory::Held;
-use crate::plan::{Join, Mode, JoinStep};
+use crate::plan::{Join, JoinStep, Mode};
 use crate::rows::batch::{Batch, Rows, UNDECIDED, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use async_fn_stream::try_fn_stream;

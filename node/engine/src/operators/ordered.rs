@@ -15,7 +15,7 @@ use crate::algebra::rewrite::Optimization;
 use crate::context::Cx;
 use crate::limits::tuning::{EXPRESSION, LOCAL_KEY};
 use crate::plan::expression::Code;
-use crate::plan::{Aggregation, Join, Modifier, Node, Sort, JoinStep, Triple};
+use crate::plan::{Aggregation, Join, JoinStep, Modifier, Node, Sort, Triple};
 use crate::rows::batch::{Batch, Rows, Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;

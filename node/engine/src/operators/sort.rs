@@ -5,7 +5,6 @@
 //! grown large. When it runs short of memory, it writes sorted runs to [files](crate::limits::spill), and merges them.
 //! A merge holds the texts of a few rows of each run, so many runs of long texts are merged in several passes.
 
-use beam_wire::internal::SizesInternals;
 use super::parallel::buckets;
 use super::ranks::{By, RUN_ROWS_MIN, SORTED_TERMS, ranks};
 use crate::Result;
@@ -18,6 +17,7 @@ use crate::rows::bits::Bits;
 use crate::rows::ids::UNBOUND;
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::Size;
+use beam_wire::internal::SizesInternals;
 use futures::{StreamExt, TryStreamExt};
 use std::ops::Range;
 

@@ -13,7 +13,7 @@ use crate::context::table::Table;
 use crate::limits::lock;
 use crate::plan::access::Access;
 use crate::plan::cost::call_work;
-use crate::plan::{Modifier, Node, Role, JoinStep, Subquery};
+use crate::plan::{JoinStep, Modifier, Node, Role, Subquery};
 use crate::rows::batch::{Batch, Rows, WEIGHT, later};
 use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, UNBOUND};

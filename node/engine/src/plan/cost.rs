@@ -4,7 +4,7 @@
 //! to rank the steps, and observed rows soon replace the estimates.
 
 use super::provider::RowProvider;
-use super::{Action, Join, Mode, Modifier, Node, Path, Role, JoinStep, Subquery, Triple};
+use super::{Action, Join, JoinStep, Mode, Modifier, Node, Path, Role, Subquery, Triple};
 use crate::context::Context;
 pub use crate::context::experience::Cost;
 use crate::context::experience::{Choice, Observed};

@@ -540,7 +540,9 @@ impl Join {
 
     /// Returns the sub-select of the join, if the join only computes expressions besides.
     pub fn only_subquery(&self) -> Option<&Node> {
-        let (JoinStep { action: Action::Subquery(subquery), .. }, rest) = self.steps.split_first()? else { return None };
+        let (JoinStep { action: Action::Subquery(subquery), .. }, rest) = self.steps.split_first()? else {
+            return None;
+        };
         rest.iter().all(JoinStep::is_expression).then_some(&subquery.node)
     }
 

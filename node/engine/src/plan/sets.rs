@@ -1,6 +1,6 @@
 //! Which joins are read as sets, and which of their steps add nothing to such a set.
 
-use super::{Action, Aggregation, Function, Join, Modifier, Node, JoinCursor};
+use super::{Action, Aggregation, Function, Join, JoinCursor, Modifier, Node};
 use crate::context::join_cache::Runs;
 use crate::rows::bits::Bits;
 

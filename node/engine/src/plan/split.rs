@@ -4,7 +4,7 @@
 //! ranges together. The same holds for the nodes above it, as long as these never combine rows that differ in the variable: groups
 //! that have it as a key, for example.
 
-use super::{Action, Aggregation, Consumer, Group, Join, Modifier, Node, Role, JoinStep, Triple};
+use super::{Action, Aggregation, Consumer, Group, Join, JoinStep, Modifier, Node, Role, Triple};
 use crate::context::join_cache::Runs;
 use crate::rows::batch::Var;
 use crate::rows::bits::Bits;

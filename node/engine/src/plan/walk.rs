@@ -1,6 +1,6 @@
 //! Visits the triple patterns of a plan.
 
-use super::{Action, Join, Node, JoinStep, Triple};
+use super::{Action, Join, JoinStep, Node, Triple};
 
 impl Node {
     /// Visits the patterns of its steps. Paths and providers have none.

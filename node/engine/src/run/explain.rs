@@ -14,7 +14,7 @@ use crate::plan::access::{Access, Situation, choose_access};
 use crate::plan::nearest::Nearest;
 use crate::plan::print::Printer;
 use crate::plan::provider::RowProvider;
-use crate::plan::{Action, Join, Mode, Modifier, Node, JoinCursor, JoinStep};
+use crate::plan::{Action, Join, JoinCursor, JoinStep, Mode, Modifier, Node};
 use crate::rows::bits::Bits;
 use crate::{QueryError, Result};
 use beam_wire::message::query::Operator;

@@ -5,7 +5,7 @@
 //!
 //! Queries read the [`Unwritten`] changes while later steps go on. A step copies the changes only if a query still holds them.
 
-use super::{Changes, Large, Plan, StreamedMap, WholeViews, ChangedGraphs, within_deadline};
+use super::{ChangedGraphs, Changes, Large, Plan, StreamedMap, WholeViews, within_deadline};
 use crate::Result;
 use crate::algebra::parse::Update;
 use crate::data::overlay::{Overlay, Planned};

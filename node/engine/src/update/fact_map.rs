@@ -194,7 +194,8 @@ fn fill(template: &[TemplateTerm; 4], fact: &Fact) -> Option<Fact> {
         TemplateTerm::Object => fact.object,
         TemplateTerm::Graph => fact.graph,
     });
-    let graph = if graph == RESERVED.default && template[3] != TemplateTerm::Graph { TermId::DEFAULT_GRAPH } else { graph };
+    let graph =
+        if graph == RESERVED.default && template[3] != TemplateTerm::Graph { TermId::DEFAULT_GRAPH } else { graph };
     let is_node = |id: &TermId| id.is_iri() || id.is_blank();
     let valid = is_node(&subject) && predicate.is_iri() && (graph == TermId::DEFAULT_GRAPH || is_node(&graph));
     valid.then_some(Fact { subject, predicate, object, graph })
@@ -236,7 +237,9 @@ impl Variables<'_> {
     fn place(&self, term: &TermPattern, terms: &mut Vec<Term>) -> Option<TemplateTerm> {
         if let TermPattern::Variable(variable) = term {
             let position = self.0.iter().position(|own| *own == Some(variable))?;
-            return Some([TemplateTerm::Subject, TemplateTerm::Predicate, TemplateTerm::Object, TemplateTerm::Graph][position]);
+            return Some(
+                [TemplateTerm::Subject, TemplateTerm::Predicate, TemplateTerm::Object, TemplateTerm::Graph][position],
+            );
         }
         terms.push(constant(term)?);
         terms.last().map(|term| TemplateTerm::Given(TermId::of(term)))

@@ -21,18 +21,18 @@ mod draft;
 mod edits;
 mod effect;
 mod fact_map;
-mod surviving_triples;
 mod load;
 mod solutions;
 mod streamed;
+mod surviving_triples;
 mod template;
 
 pub use draft::{Draft, DraftInput, Unwritten};
 pub use edits::edit_reads;
 pub use effect::ChangedFacts;
-pub use surviving_triples::ChangesSoFar;
 pub use solutions::WholeViews;
 pub use streamed::{Change, StreamedMap};
+pub use surviving_triples::ChangesSoFar;
 
 use crate::QueryError;
 use crate::algebra::choices::{follows_inference, follows_union};

@@ -1,6 +1,5 @@
 //! Reads the facts of one pattern page by page. A page is named by its first fact, so any replica can send it.
 
-use beam_wire::internal::PatternInternals;
 use super::{Lookups, take_referrals};
 use crate::{Fanout, Question, Tally, Topic, ranges_of};
 use async_fn_stream::try_fn_stream;
@@ -9,6 +8,7 @@ use beam_remote::view::Asking;
 use beam_segments::Order;
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
+use beam_wire::internal::PatternInternals;
 use beam_wire::message::query::ViewScan;
 use beam_wire::message::view::LookupChunk;
 use beam_wire::{CallError, Code, Fact, Range, Space, Version};

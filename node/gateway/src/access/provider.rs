@@ -3,12 +3,12 @@
 //! The provider may be in the datacenter that is lost. So a request with a known key never waits for it, and the last keys are kept
 //! for a day, also in a file for the next start.
 
-use beam_wire::env::files::{self, Writers};
 use super::jwt::{Jwt, Keys};
 use crate::http::problem::Problem;
 use crate::tokens::{self, check_provider_url};
 use beam_web::Web;
 use beam_wire::Code;
+use beam_wire::env::files::{self, Writers};
 use beam_wire::env::{Env, Task};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -198,7 +198,9 @@ impl Follower {
         let known = match self.env.blocking(move || std::fs::read(copy)).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return,
             Err(error) => Err(error.to_string()),
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| error.to_string()).and_then(ProviderMetadata::of),
+            Ok(bytes) => {
+                serde_json::from_slice(&bytes).map_err(|error| error.to_string()).and_then(ProviderMetadata::of)
+            }
         };
         match known {
             Ok(known) => self.state.send_modify(|state| state.known = Some(known)),

@@ -2,10 +2,6 @@
 //!
 //! All of them read one graph, or all of them. So a token with rights on some graphs must name one.
 
-use beam_client_core::internal::RevertCalls;
-use beam_client_core::internal::NotUndoneCalls;
-use beam_client_core::internal::NamedLoadCalls;
-use beam_client_core::internal::HistoryCalls;
 use crate::http::body::{Incoming, Response, json};
 use crate::http::problem::Problem;
 use crate::pipeline::creation;
@@ -14,6 +10,10 @@ use crate::pipeline::read::{parse_when, resolve};
 use crate::pipeline::write::{Change, write};
 use crate::rights::Right;
 use beam_client::{Client, DEFAULT_GRAPH, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When};
+use beam_client_core::internal::HistoryCalls;
+use beam_client_core::internal::NamedLoadCalls;
+use beam_client_core::internal::NotUndoneCalls;
+use beam_client_core::internal::RevertCalls;
 use beam_client_core::{HistoryPage, LoadId, LoadSpan};
 use beam_rdf::history::{self as documents, parse_node};
 use beam_wire::command::Builder;

@@ -3,14 +3,14 @@
 //! Each token sees its own. An admin who may read all graphs of all databases sees all of them, and also those that other clients have
 //! sent to the api nodes.
 
-use beam_client_core::internal::RunningCalls;
 use crate::http::body::{Response, empty, json};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::pipeline::running::{Asked, Ticket};
 use crate::rights::Right;
 use beam_client::{Client, NodeQueries};
-use beam_client_core::{OpenRecord};
+use beam_client_core::OpenRecord;
+use beam_client_core::internal::RunningCalls;
 use beam_wire::{Code, Name};
 use hyper::StatusCode;
 use serde_json::{Value, json};

@@ -5,14 +5,14 @@
 //!
 //! A write without a key has only the id of its transaction. If its outcome is unknown, the client gets that id as its key.
 
-use beam_wire::internal::ReceiptInternals;
-use beam_client_core::internal::SourceCalls;
 use crate::http::body::{Response, json};
 use crate::http::problem::Problem;
 use crate::pipeline::exchange::Exchange;
 use crate::rights::Right;
 use beam_client::{Client, Database, Receipt, Subset};
+use beam_client_core::internal::SourceCalls;
 use beam_wire::env::Env;
+use beam_wire::internal::ReceiptInternals;
 use beam_wire::{Code, LogIndex, Position, TransactionId, Version};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

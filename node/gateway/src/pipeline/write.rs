@@ -3,8 +3,6 @@
 //! [`write`] honours or refuses a key and preconditions, checks the caller's rights again before the commit, records the version, keeps
 //! the prefixes of an upload, and waits for a backup.
 
-use beam_client_core::internal::StatementInternals;
-use beam_client_core::internal::SourceCalls;
 use crate::http::body::Response;
 use crate::http::problem::Problem;
 use crate::pipeline::archived;
@@ -16,7 +14,9 @@ use crate::pipeline::read::Session;
 use crate::rights::Right;
 use crate::routes::Effect;
 use beam_client::{BulkTransaction, Statement};
-use beam_client_core::{Advance};
+use beam_client_core::Advance;
+use beam_client_core::internal::SourceCalls;
+use beam_client_core::internal::StatementInternals;
 use beam_wire::{TransactionId, Version, codec};
 use futures::future::BoxFuture;
 use hyper::header::HeaderValue;

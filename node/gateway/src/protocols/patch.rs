@@ -19,7 +19,7 @@ use crate::protocols::store::request;
 use crate::rights::Right;
 use crate::share::Work;
 use beam_client::{Builder, BulkTransaction, FactChange};
-use beam_client_core::{Advance};
+use beam_client_core::Advance;
 use beam_rdf::read::patch::{Changes, Checks, EXPANSION_MAX, MEDIA_TYPE, PatchReader, Totals};
 use beam_rdf::read::{Allowance, Encoding, ReadError, Repairs};
 use beam_wire::{Code, Term, Version};

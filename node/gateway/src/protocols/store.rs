@@ -78,7 +78,8 @@ pub async fn read(exchange: &Exchange<'_>, endpoint: Endpoint) -> Result<Respons
 /// Answers PUT, POST, PATCH and DELETE.
 pub async fn write(exchange: &Exchange<'_>, endpoint: Endpoint, body: Incoming) -> Result<Response, Problem> {
     let (method, target) = (&exchange.head.method, endpoint.target(exchange)?);
-    let subject = if let Resource::Graph(graph) = &target { Subject::Graph(graph.as_deref()) } else { Subject::Database };
+    let subject =
+        if let Resource::Graph(graph) = &target { Subject::Graph(graph.as_deref()) } else { Subject::Database };
     match target {
         Resource::Union => Err(Problem::invalid("the union of the named graphs cannot be written: name one graph")),
         _ if endpoint == Endpoint::Patch || patch::is_sent(exchange) => patch::serve(exchange, subject, body).await,

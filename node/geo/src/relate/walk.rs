@@ -112,7 +112,11 @@ impl<'a> Walker<'a> {
             let (place, span) = meeting(walked, &edge);
             push(&mut self.contacts, Contact { edge, owner, place, span }, budget)?;
             if let Span::Until(end) = span {
-                push(&mut self.contacts, Contact { edge, owner, place: EdgePoint::Vertex(end), span: Span::Ends }, budget)?;
+                push(
+                    &mut self.contacts,
+                    Contact { edge, owner, place: EdgePoint::Vertex(end), span: Span::Ends },
+                    budget,
+                )?;
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -195,11 +199,12 @@ fn order(walked: &Edge, one: EdgePoint, other: EdgePoint, meter: &mut Meter<'_>)
         (EdgePoint::Vertex(vertex), EdgePoint::Crossing([from, to])) => orientation(from, to, vertex).reverse(),
         (EdgePoint::Crossing([from, to]), EdgePoint::Vertex(vertex)) => orientation(from, to, vertex),
         (EdgePoint::Crossing(one), EdgePoint::Crossing(other)) if one == other => Ordering::Equal,
-        (EdgePoint::Crossing(one), EdgePoint::Crossing(other)) => estimate_crossings(walked.from, walked.to, one, other)
-            .unwrap_or_else(|| {
+        (EdgePoint::Crossing(one), EdgePoint::Crossing(other)) => {
+            estimate_crossings(walked.from, walked.to, one, other).unwrap_or_else(|| {
                 meter.add(STEPS_PER_EXACT_ORDER);
                 order_crossings(walked.from, walked.to, one, other)
-            }),
+            })
+        }
     }
 }
 

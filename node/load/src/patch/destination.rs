@@ -1,11 +1,11 @@
 //! The database that gets the patches.
 
-use beam_client_core::internal::SourceCalls;
 use crate::{Observer, Temporary};
 use anyhow::{Result, anyhow};
 use async_trait::async_trait;
 use beam_client::{BulkTransaction, Client, ClientError, FactChange, Version};
-use beam_client_core::{Advance};
+use beam_client_core::Advance;
+use beam_client_core::internal::SourceCalls;
 use beam_rdf::read::patch::Changes;
 use std::sync::Arc;
 use std::time::Duration;

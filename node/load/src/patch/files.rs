@@ -6,7 +6,7 @@ use super::follow::{AtEnd, Batch, Next};
 use super::invalid::broken;
 use super::listing::{Earlier, Entry, Listing, Order, shifts_of};
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use beam_rdf::read::patch::{Block, Changes, Checks, RowBoundary, PatchReader, is_cut_off, is_plain};
+use beam_rdf::read::patch::{Block, Changes, Checks, PatchReader, RowBoundary, is_cut_off, is_plain};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};

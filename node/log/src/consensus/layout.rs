@@ -1,10 +1,10 @@
 //! What the topology says about the log now. It may change while the node runs.
 
-use beam_wire::internal::LiveTopologyInternals;
 use super::options::LogOptions;
 use crate::types::LogNode;
 use beam_wire::Role;
 use beam_wire::ids::Name;
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::topology::{Node, SPARE_AFTER};
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,6 +1,5 @@
 //! The settings of a log node, and what they mean to openraft.
 
-use beam_wire::internal::LiveTopologyInternals;
 use super::timers::{MISSED_AFTER_HALVES, TimerSettings, Timers};
 use crate::recovery::new_epoch::AnnouncementBody;
 use crate::storage::options::StoreOptions;
@@ -8,6 +7,7 @@ use crate::types::LogNode;
 use beam_wire::error::CallError;
 use beam_wire::identity::Identity;
 use beam_wire::ids::Name;
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::topology::LiveTopology;
 use openraft::{Config, ConfigError, SnapshotPolicy};
 use std::sync::Arc;

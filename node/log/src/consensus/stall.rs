@@ -11,7 +11,6 @@
 //!
 //! So leadership moves only to links that have just proved to be much better, and does not bounce.
 
-use beam_wire::internal::PeerInternals;
 use super::commits::Commits;
 use super::fitness::SlowLinks;
 use super::group::{Group, names};
@@ -22,6 +21,7 @@ use super::network::{Network, QUICK};
 use crate::append::backlog::Backlog;
 use crate::storage::store::LogStore;
 use beam_wire::ids::Name;
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::log::STALLED_LEADER;
 use beam_wire::message::raft::RaftHeartbeat;
 use beam_wire::probe::{Branch, Bug, is_planted, reached};

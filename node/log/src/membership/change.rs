@@ -4,7 +4,7 @@
 //! with a new plan before each. openraft checks once more, when it writes a step, that the members are still those of the
 //! plan: otherwise nothing happens.
 
-use super::members::{self, Candidate, FormerVoters, Health, PlanInput, Precondition, MembershipStep, Unanswered};
+use super::members::{self, Candidate, FormerVoters, Health, MembershipStep, PlanInput, Precondition, Unanswered};
 use crate::consensus::group::Group;
 use crate::consensus::layout::Layout;
 use crate::consensus::network::QUICK;
@@ -93,10 +93,12 @@ impl Changes {
                     return Ok(None);
                 }
                 MembershipStep::Members(change) => self.write_members(&known, change, FormerVoters::Leave).await?,
-                MembershipStep::Drain(datacenters) => match group.raft.client_write(LogCommand::Drain { datacenters }).await {
-                    Ok(_) => true,
-                    Err(e) => retryable(e)?,
-                },
+                MembershipStep::Drain(datacenters) => {
+                    match group.raft.client_write(LogCommand::Drain { datacenters }).await {
+                        Ok(_) => true,
+                        Err(e) => retryable(e)?,
+                    }
+                }
             };
             if !written {
                 return Ok(None);

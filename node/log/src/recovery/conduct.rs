@@ -4,7 +4,6 @@
 //! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is interrupted, run it
 //! again: the new plan contains what is left to do.
 
-use beam_wire::internal::LiveTopologyInternals;
 use crate::recovery::logs::LEADER_SILENT_MS;
 use crate::recovery::plan::Plan;
 use crate::recovery::survey::{LogNodeState, Survey, ViewData};
@@ -12,6 +11,7 @@ use crate::types::LogNode;
 use beam_remote::log::RemoteLog;
 use beam_remote::view;
 use beam_wire::env::Env;
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::log::Member;
 use beam_wire::message::log::{Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart};
 use beam_wire::message::view::{Rollback, ViewPlace, ViewState};

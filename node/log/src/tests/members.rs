@@ -6,7 +6,7 @@
 //! other commands apply until the next `cluster`. Run with `UPDATE_GOLDENFILES=1` to write the current plans.
 
 use super::name;
-use crate::membership::members::{Candidate, Decision, Health, PlanInput, MembershipStep, Unanswered, decide, finish};
+use crate::membership::members::{Candidate, Decision, Health, MembershipStep, PlanInput, Unanswered, decide, finish};
 use crate::types::{LogNode, Membership};
 use beam_remote::testing::stories;
 use beam_wire::ids::{Epoch, LogIndex, Name};

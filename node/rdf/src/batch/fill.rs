@@ -1,6 +1,5 @@
 //! Makes some chunks into batches. Most lines repeat the words of earlier ones, and each word becomes a term only once.
 
-use beam_wire::internal::BuilderInternals;
 use crate::read::lines::Line;
 use crate::read::plain::{self, Words};
 use crate::read::{Chunk, Quad, ReadError, Source, fact_too_large};
@@ -8,6 +7,7 @@ use crate::star;
 use beam_wire::Term;
 use beam_wire::command::{Builder, FactRef};
 use beam_wire::env::Size;
+use beam_wire::internal::BuilderInternals;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::settings::SHAPES_GRAPH;
 use foldhash::HashMap;

@@ -166,8 +166,10 @@ impl Documents {
                 file.rewind()?;
                 if archive::is_zip(&first) {
                     self.limits = Some(Limits::new(file.metadata()?.len()));
-                    return self
-                        .enter(Box::new(self.progress.count(file)), &FileLocation { member: String::new(), layers: 1 });
+                    return self.enter(
+                        Box::new(self.progress.count(file)),
+                        &FileLocation { member: String::new(), layers: 1 },
+                    );
                 }
                 Box::new(file)
             }
@@ -226,7 +228,8 @@ impl Documents {
 
     fn enter(&mut self, archive: Box<dyn Seekable>, place: &FileLocation) -> io::Result<Unpacked> {
         let members = archive::members(archive, self.limits.as_mut().expect("the first archive has set them"))?;
-        let placed = |member: Member| (FileLocation { member: format!("{}/{}", place.member, member.name), ..*place }, member);
+        let placed =
+            |member: Member| (FileLocation { member: format!("{}/{}", place.member, member.name), ..*place }, member);
         let members = Vec::from_iter(members.into_iter().rev().map(placed));
         self.catalog.add(members.iter().map(|(place, member)| (place.member.as_str(), member)));
         self.waiting.extend(members);

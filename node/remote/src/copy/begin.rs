@@ -1,7 +1,5 @@
 //! Begins a copy: chooses the version, and copies the verdict checkpoint from which the log is followed later.
 
-use beam_wire::message::request::{CheckpointOptions, CheckpointRequest};
-use beam_wire::released::packs_checkpoints;
 use super::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
 use super::progress::Unfinished;
 use super::replicas::{hold_all, parts, usable, with_checkpoint};
@@ -9,7 +7,9 @@ use super::target::CopyDestination;
 use crate::view::{Asking, View, Views};
 use beam_segments::Packed;
 use beam_wire::env::Env;
+use beam_wire::message::request::{CheckpointOptions, CheckpointRequest};
 use beam_wire::message::view::{CheckpointChunk, Served};
+use beam_wire::released::packs_checkpoints;
 use beam_wire::{CallError, Code, LogIndex, Name, Version};
 use futures::StreamExt;
 use futures::stream::BoxStream;

@@ -2,9 +2,9 @@
 //!
 //! None of them has a zone, so their nodes are found without DNS.
 
-use beam_wire::env::files::{self, Writers};
 use super::ports::lasting_ports;
 use anyhow::{Context, Result, ensure};
+use beam_wire::env::files::{self, Writers};
 use beam_wire::topology::{Address, Node, Topology};
 use beam_wire::{Name, Role};
 use std::fs::{self};

@@ -1,9 +1,9 @@
 //! What the audit file says of the calls of clients. Calls between nodes are not recorded, and a gateway in the node's own process
 //! records its requests by itself.
 
-use beam_wire::internal::IncomingInternals;
 use beam_control::telemetry::audit::{Audit, Line};
 use beam_control::telemetry::calls::{CANCELLED, OK};
+use beam_wire::internal::IncomingInternals;
 use beam_wire::message::Call;
 use beam_wire::message::api::{ApiCommitted, ApiGraph};
 use beam_wire::message::database::{ApiChangeDatabase, DatabaseChange, DatabaseKey};

@@ -5,15 +5,15 @@
 //! from the one at which the asking api node reaches that peer. If all addresses agree, a report opens no connection.
 //! Host names are resolved for each report, since a node that restarts would have to resolve them, too.
 
-use beam_wire::internal::HandleInternals;
-use beam_wire::internal::PeerInternals;
-use beam_wire::internal::LiveTopologyInternals;
-use beam_wire::internal::PeersInternals;
-use beam_wire::internal::DirectoryInternals;
 use crate::trust::Trust;
 use beam_certs::Validity;
 use beam_wire::database::Grant;
 use beam_wire::env::Env;
+use beam_wire::internal::DirectoryInternals;
+use beam_wire::internal::HandleInternals;
+use beam_wire::internal::LiveTopologyInternals;
+use beam_wire::internal::PeerInternals;
+use beam_wire::internal::PeersInternals;
 use beam_wire::message::config::{ClientCertificate, ConfigReport, NodeConfig, NodeConfigReply};
 use beam_wire::quic::{Directory, Handle, Lane, NodeAddress, Peer, Peers};
 use beam_wire::topology::LiveTopology;
@@ -104,8 +104,7 @@ impl ConfigChecks {
             let error = match self.env.timeout(ADDRESS_TIMEOUT, self.check(&node, reached)).await {
                 Ok(checked) => checked.err()?.message,
                 Err(_) => {
-                    let addresses: Vec<String> =
-                        node.addresses().map(|address| address.to_string()).collect();
+                    let addresses: Vec<String> = node.addresses().map(|address| address.to_string()).collect();
                     format!("{}: timed out", addresses.join(", "))
                 }
             };

@@ -47,7 +47,8 @@ impl MemoryPlan {
     /// The same in a process that needs so many bytes for other work.
     pub(super) fn beside(other_bytes: u64, root: &Path, topology: &Topology, node: &Node) -> Option<MemoryPlan> {
         let limit_bytes = memory_limit_bytes(root)?;
-        let views = topology.nodes_with(Role::View).filter(|view| view.address().is_on_host_of(&node.address())).count();
+        let views =
+            topology.nodes_with(Role::View).filter(|view| view.address().is_on_host_of(&node.address())).count();
         let if_role = |role, bytes: u64| if node.has_role(role) { bytes } else { 0 };
         let mib = |mib: u32| u64::from(mib) << 20;
 

@@ -6,11 +6,11 @@
 //!
 //! Nothing in a node waits for readiness. Log nodes form their first log, and views copy their data, while they are not ready.
 
-use beam_wire::internal::LiveTopologyInternals;
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::UNSAVED_MAX;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::{Env, Watched};
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
 use beam_wire::topology::LiveTopology;

@@ -1,10 +1,9 @@
 //! The roles that a node runs: which of them serves a call, and what they report together.
 
-use beam_wire::internal::IncomingInternals;
-use super::{audit, calls};
 use super::config::ConfigChecks;
 use super::restore::RestoreStep;
 use super::turns::Turn;
+use super::{audit, calls};
 use crate::trust::Trust;
 use beam_api::ApiRole;
 use beam_backup::continuous::standby::StandbyLog;
@@ -15,6 +14,7 @@ use beam_log::LogRole;
 use beam_quarantine::Guard;
 use beam_view::ViewRole;
 use beam_wire::env::{Env, Watched};
+use beam_wire::internal::IncomingInternals;
 use beam_wire::message::Kind;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::kind::{Server, about};

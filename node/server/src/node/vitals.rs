@@ -1,10 +1,10 @@
 //! Samples what a node can observe of its own disks, links and process. [`Samples`] says what that means.
 
-use beam_wire::internal::PeerInternals;
 use super::MemoryPlan;
 use super::roles::{Roles, Running};
 use beam_control::telemetry::vitals::{PAUSE_MIN, SAMPLE_EVERY, Samples, UNSAVED_MAX};
 use beam_wire::env::Env;
+use beam_wire::internal::PeerInternals;
 use beam_wire::message::space::{NodeSpace, NodeSpaceReply};
 use beam_wire::message::vitals::{Ailment, Counters, Packets};
 use beam_wire::quic::Peers;

@@ -1,6 +1,6 @@
 //! The index that leads from a changed fact to the shapes that it can concern. It is made once for a set of shapes.
 
-use crate::model::{ConstraintId, Direction, Reach, ShapeId, Shapes, ShapeTarget, Test, ValueTest, properties_of};
+use crate::model::{ConstraintId, Direction, Reach, ShapeId, ShapeTarget, Shapes, Test, ValueTest, properties_of};
 use beam_sparql::algebra::Path;
 use beam_wire::TermId;
 use foldhash::HashMap;

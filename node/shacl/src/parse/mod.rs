@@ -12,7 +12,9 @@ mod sparql;
 
 use super::affected::Triggers;
 use super::graph::{ShapesGraph, lexical, obstacle, sh, to_oxrdf};
-use super::model::{Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, Shapes, THIS, ShapeTarget, VALUE};
+use super::model::{
+    Constraint, Direction, PATH, PatternId, Property, Shape, ShapeId, ShapeTarget, Shapes, THIS, VALUE,
+};
 use super::structure::{self, Structure};
 use annotations::Annotations;
 use beam_engine::Result;

@@ -4,7 +4,7 @@
 //! its author meant. Under a negation, that would refuse valid data, so such a constraint goes, too.
 
 use crate::graph::obstacle;
-use crate::model::{ConstraintId, Polarity, ShapeId, Shapes, ShapeTarget};
+use crate::model::{ConstraintId, Polarity, ShapeId, ShapeTarget, Shapes};
 use crate::structure;
 use beam_engine::Result;
 use beam_engine::parts::{Meter, mistakes, sorted};

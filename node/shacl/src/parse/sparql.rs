@@ -6,7 +6,7 @@ use super::reach::{Analysis, QueryBindings};
 use super::{Parser, validator_of};
 use crate::graph::{lexical, obstacle, sh, to_oxrdf};
 use crate::model::{
-    self, Constraint, PATH, Reach, Shape, Sparql, THIS, ShapeTarget, TargetQuery, Test, VALUE, properties_of,
+    self, Constraint, PATH, Reach, Shape, ShapeTarget, Sparql, THIS, TargetQuery, Test, VALUE, properties_of,
 };
 use beam_engine::parts::{Rewriter, Sight};
 use beam_engine::{QueryError, Result};
@@ -195,7 +195,12 @@ impl<'g> Parser<'g> {
         Ok(Sparql { pattern, is_ask, arguments: as_terms(&arguments)?, outputs, messages, source: None, reach })
     }
 
-    fn reach(&mut self, pattern: &Pattern, arguments: &BTreeMap<&str, &Term>, everywhere: QueryBindings) -> Result<Reach> {
+    fn reach(
+        &mut self,
+        pattern: &Pattern,
+        arguments: &BTreeMap<&str, &Term>,
+        everywhere: QueryBindings,
+    ) -> Result<Reach> {
         let mut analysis = Analysis { everywhere, arguments, meter: self.meter, reach: Reach::default() };
         analysis.joined(pattern, &QueryBindings::default().with(THIS, Vec::new()))?;
 

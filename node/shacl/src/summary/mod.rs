@@ -4,7 +4,7 @@ mod ineffective;
 mod places;
 
 use super::graph::ShapesGraph;
-use super::model::{Shape, Shapes, ShapeTarget, Test};
+use super::model::{Shape, ShapeTarget, Shapes, Test};
 use super::parse::{self, Unusable, Usage};
 use beam_engine::parts::Meter;
 use beam_engine::{Limits, Memory, Result};
@@ -111,7 +111,8 @@ fn located(graph: &ShapesGraph, node: &Term) -> String {
 }
 
 fn has_unconnected_query(shape: &Shape) -> bool {
-    let in_target = |target: &ShapeTarget| matches!(target, ShapeTarget::Query(query) if !query.reach.unconnected.is_empty());
+    let in_target =
+        |target: &ShapeTarget| matches!(target, ShapeTarget::Query(query) if !query.reach.unconnected.is_empty());
     let in_test = |test: &Test| matches!(test, Test::Sparql(query) if !query.reach.unconnected.is_empty());
     shape.targets.iter().any(in_target) || shape.constraints.iter().any(|constraint| in_test(&constraint.test))
 }

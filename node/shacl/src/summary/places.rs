@@ -44,7 +44,11 @@ const TERMS: [(&str, &[NodeRole], &str); 13] = [
         "in the node of a query that sh:sparql, a target or a validator names",
     ),
     ("prefix namespace", &[NodeRole::Declaration], "in a value of sh:declare"),
-    ("parameter", &[NodeRole::Component, NodeRole::Target], "in an sh:ConstraintComponent, and in the type of an sh:target"),
+    (
+        "parameter",
+        &[NodeRole::Component, NodeRole::Target],
+        "in an sh:ConstraintComponent, and in the type of an sh:target",
+    ),
     ("optional", &[NodeRole::Parameter], "in a value of sh:parameter"),
     (
         "validator nodeValidator propertyValidator",
@@ -103,8 +107,10 @@ impl<'g> Places<'g> {
         places.add(NodeRole::Shape, shapes.all.iter().map(|shape| &shape.node));
         places.add(NodeRole::Path, places.with_blank_parts(values_of("path").filter(is_blank), is_part_of_path));
         places.add(NodeRole::Query, values_of("sparql"));
-        places
-            .add(NodeRole::Validator, ["validator", "nodeValidator", "propertyValidator"].into_iter().flat_map(values_of));
+        places.add(
+            NodeRole::Validator,
+            ["validator", "nodeValidator", "propertyValidator"].into_iter().flat_map(values_of),
+        );
         places.add(NodeRole::Parameter, values_of("parameter"));
         places.add(NodeRole::Declaration, values_of("declare"));
         places.add(NodeRole::Annotation, graph.0.keys().filter(|node| graph.reified_by(node).next().is_some()));
@@ -118,7 +124,8 @@ impl<'g> Places<'g> {
         places.add(NodeRole::Target, values_of("target").chain(types_of_targets).chain(selecting));
 
         let functions = graph.0.keys().filter(|node| graph.is_a(node, &[&format!("{SH}SPARQLFunction")]));
-        places.add(NodeRole::Inert, places.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true));
+        places
+            .add(NodeRole::Inert, places.with_blank_parts(values_of("rule").chain(functions).chain(others), |_| true));
         places
     }
 

@@ -95,7 +95,9 @@ impl<'t> Parser<'t> {
                     format!("{} computes a value from all solutions, not within a pattern: {advice}", name_shown());
                 Err(name.wrong(message))
             }
-            ClausePart::GroupBy => Err(name.wrong("GROUP BY cannot have an aggregate: compute it in a SELECT in braces")),
+            ClausePart::GroupBy => {
+                Err(name.wrong("GROUP BY cannot have an aggregate: compute it in a SELECT in braces"))
+            }
             ClausePart::Aggregate => {
                 Err(name.wrong("an aggregate cannot contain another aggregate: use a sub-select for the inner one"))
             }
@@ -103,7 +105,12 @@ impl<'t> Parser<'t> {
     }
 
     /// Returns the variable that stands for an aggregate.
-    pub(super) fn end_aggregate(&mut self, first: Token<'t>, outer: ClausePart, aggregate: Aggregate) -> Read<Expression> {
+    pub(super) fn end_aggregate(
+        &mut self,
+        first: Token<'t>,
+        outer: ClausePart,
+        aggregate: Aggregate,
+    ) -> Read<Expression> {
         self.clause.place = outer;
         let written = &self.text[first.at..self.end];
         self.options.budget.work(written.len())?;

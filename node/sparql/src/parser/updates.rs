@@ -3,7 +3,7 @@
 use super::Parser;
 use super::triples::Template;
 use crate::algebra::{
-    Dataset, Element, Graphs, Modify, Name, Operation, Pattern, OperationSpan, Quads, Transfer, TriplePattern, Update,
+    Dataset, Element, Graphs, Modify, Name, Operation, OperationSpan, Pattern, Quads, Transfer, TriplePattern, Update,
 };
 use crate::dialect::Peer;
 use crate::error::{Fault, Read};

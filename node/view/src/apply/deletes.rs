@@ -6,7 +6,7 @@
 use super::facts::{CountChanges, counter_of};
 use super::writes::{Transactions, Writes};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
-use beam_store::{DeleteOutcome, PendingDeletes, Frequent, LiveFact, Snapshot, StorageError, Store, WrittenTombstones};
+use beam_store::{DeleteOutcome, Frequent, LiveFact, PendingDeletes, Snapshot, StorageError, Store, WrittenTombstones};
 use beam_wire::{DatabaseId, Fact, LogIndex};
 
 /// The facts that may be left, 68 bytes each.

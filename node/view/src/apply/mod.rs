@@ -26,10 +26,10 @@ mod facts;
 mod frequent;
 mod history;
 mod pace;
+mod partition_filter;
 mod preparation;
 mod settle;
 mod shards;
-mod partition_filter;
 mod terms;
 mod writes;
 

@@ -20,7 +20,7 @@ use super::writes::{Write, Writes};
 use crate::verdicts::{CommittedBulk, SlotSet, WriteHistory, WrittenFacts};
 use beam_segments::{Lifetimes, Order};
 use beam_store::checksums::ChecksumRanges;
-use beam_store::{Batch, Draft, Selection, Snapshot, ScanStep, StorageError, Store};
+use beam_store::{Batch, Draft, ScanStep, Selection, Snapshot, StorageError, Store};
 use beam_wire::command::Command;
 use beam_wire::env::Size;
 use beam_wire::probe::{Bug, is_planted};

@@ -9,7 +9,8 @@ use super::facts::{CountChanges, counter_of, write_counts};
 use beam_segments::{Lifetimes, Order};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact};
 use beam_store::{
-    Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Progress, Selection, Snapshot, ScanStep, StorageError, Unsettled,
+    Clear, ClearedGraphs, Cursor, FactVersion, Frequent, Progress, ScanStep, Selection, Snapshot, StorageError,
+    Unsettled,
 };
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;

@@ -2,7 +2,7 @@
 
 use crate::verdicts::checkpoint;
 use beam_remote::copy::progress::{Unfinished, WithoutScope};
-use beam_remote::copy::target::{FactVersion, CopyDestination};
+use beam_remote::copy::target::{CopyDestination, FactVersion};
 use beam_store::{Progress, Reserve, Rules, StorageError, Store};
 use beam_wire::database::{Catalog, DatabaseId};
 use beam_wire::{LogIndex, Space, TermId, Version};

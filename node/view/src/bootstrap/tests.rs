@@ -1,6 +1,5 @@
 //! Copies from views of any partitioning that come and go, against the model.
 
-use beam_wire::message::request::CheckpointRequest;
 use super::shared_scan::{SharedScan, Subscription};
 use super::slice::Wanted;
 use crate::StoreTarget;
@@ -28,6 +27,7 @@ use beam_wire::env::sim::SimWorld;
 use beam_wire::message::Kind;
 use beam_wire::message::database::{Databases, InDatabase, ViewDatabases};
 use beam_wire::message::log::Entry;
+use beam_wire::message::request::CheckpointRequest;
 use beam_wire::message::tagged::Encoded;
 use beam_wire::message::view::{
     CheckpointChunk, CopyChunk, FileBlock, KeyInterval, Served, ViewBlock, ViewCopy, ViewState,

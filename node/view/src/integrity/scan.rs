@@ -9,7 +9,7 @@ use beam_remote::copy::received::check_term;
 use beam_segments::{Lifetimes, Order, keys};
 use beam_store::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, of_frequent};
 use beam_store::{
-    CheckpointPieces, Cursor, FactVersion, Selection, Snapshot, ScanStep, StorageError, Store, StoredFile, TermScan,
+    CheckpointPieces, Cursor, FactVersion, ScanStep, Selection, Snapshot, StorageError, Store, StoredFile, TermScan,
 };
 use beam_wire::env::Size;
 use beam_wire::message::view::{KeyInterval, ScanReport, Served};

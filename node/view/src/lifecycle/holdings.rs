@@ -5,9 +5,9 @@
 //! the views. It is written before a view drains, and after a new one has started. A directory that it does not list is
 //! left over from an interrupted change, and is removed at the next start.
 
-use beam_wire::env::files::{self, Writers};
 use beam_store::Identity;
 use beam_store::OpenError;
+use beam_wire::env::files::{self, Writers};
 use beam_wire::message::view::{RANGES_MAX, Served};
 use beam_wire::{CallError, Code};
 use serde::{Deserialize, Serialize};

@@ -9,6 +9,7 @@
 
 mod contain;
 pub(crate) mod crashes;
+mod divergence;
 mod fill;
 pub mod follow;
 pub(super) mod holdings;
@@ -23,4 +24,3 @@ mod retained;
 pub(super) mod role;
 mod rollback;
 mod run;
-mod divergence;

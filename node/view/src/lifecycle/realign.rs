@@ -7,8 +7,8 @@
 //! | refuses entries that the view has read, but it has applied none | starts again |
 //! | is another one | keeps its files, answers nothing, and waits for an operator |
 
-use super::run::{CLOSING_MAX, CLOSING_PAUSE, Data, Lifecycle};
 use super::divergence::{Refusers, Way, find_way};
+use super::run::{CLOSING_MAX, CLOSING_PAUSE, Data, Lifecycle};
 use crate::error::ViewError;
 use crate::verdicts::checkpoint;
 use beam_store::{OpenError, Progress, Rules, StorageError, Store};

@@ -4,7 +4,6 @@
 //! answer it best. Operators add and drop views; [`Holdings`] keeps the list on disk, so that a restart brings the same
 //! views back. A spare holds no view until it takes over.
 
-use beam_wire::quic::dispatch::Reply;
 use super::holdings::Holdings;
 use super::instance::Instance;
 use super::options::{ClusterContext, ViewOptions};
@@ -17,8 +16,10 @@ use beam_wire::env::Env;
 use beam_wire::env::Watched;
 use beam_wire::message::space::{Room, ViewSpace};
 use beam_wire::message::view::{
-    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblemsReply, ViewSave, ViewState,
+    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblemsReply, ViewSave,
+    ViewState,
 };
+use beam_wire::quic::dispatch::Reply;
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, DatabaseId};
 use futures::FutureExt;

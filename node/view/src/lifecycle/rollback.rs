@@ -7,11 +7,11 @@
 //! checkpoint. If no other view helps, it offers its old files to `beam log recover`, whose new log needs no earlier verdicts.
 //! So it does if the log is lost meanwhile, or another one has begun: the old files may then be the only copy.
 
+use super::divergence::Way;
 use super::options::ClusterContext;
 use super::rebuild::can_replicas_replace;
 use super::retained::RetainedLog;
 use super::run::{Lifecycle, checkpoint_of};
-use super::divergence::Way;
 use crate::apply::Applied;
 use crate::bootstrap::rollback::roll_back;
 use crate::error::ViewError;

@@ -3,7 +3,6 @@
 //! Each view judges only itself. If most replicas agree and it differs, it stops answering and is rebuilt, as if it were damaged. Without
 //! a majority it goes on, and reports the difference. The checksums are kept up to date by every write, so a comparison reads no facts.
 
-use beam_wire::internal::LiveTopologyInternals;
 use crate::error::ViewError;
 use crate::lifecycle::options::ClusterContext;
 use crate::status::SharedStatus;
@@ -12,6 +11,7 @@ use beam_control::verify::verify;
 use beam_remote::copy::replicas;
 use beam_remote::view::{View, Views};
 use beam_wire::env::Env;
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::view::ViewState;
 use beam_wire::topology::Additions;
 use beam_wire::{LogIndex, Name};

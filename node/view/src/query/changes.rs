@@ -1,7 +1,7 @@
 //! The few facts that differ between two versions. With them, counters and cached lists of one version serve another.
 
 use beam_segments::{Lifetimes, Order};
-use beam_store::{Layer, Selection, Snapshot, ScanStep, StorageError};
+use beam_store::{Layer, ScanStep, Selection, Snapshot, StorageError};
 use beam_wire::{Fact, LogIndex, TermId};
 
 /// The rows in which changes are searched.

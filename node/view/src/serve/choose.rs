@@ -14,8 +14,8 @@ use beam_wire::message::request::{
 use beam_wire::message::search::ViewSearch;
 use beam_wire::message::spatial::ViewSearchWindows;
 use beam_wire::message::view::{
-    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewEffects, ViewImage, ViewLookup, ViewMarks,
-    ViewState, ViewStatusReply, ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewCut, ViewDifference, ViewEffects, ViewImage, ViewLookup,
+    ViewMarks, ViewState, ViewStatusReply, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::{LogIndex, Range, Space, TermId, Version};
 use std::sync::Arc;
@@ -93,16 +93,19 @@ pub(super) fn choose(instances: Vec<Arc<Instance>>, need: Need<'_>) -> Result<Vi
         Need::BothEnds(at, range) => {
             best(instances, at, |held| held.covers(Space::Subject, range) && held.covers(Space::Object, range))
         }
-        Need::Everything(at) => best(instances, at, |held| Space::ALL.iter().all(|space| held.covers(*space, &Range::ALL))),
+        Need::Everything(at) => {
+            best(instances, at, |held| Space::ALL.iter().all(|space| held.covers(*space, &Range::ALL)))
+        }
         Need::Terms(at, ids) => best(instances, at, |held| not_held(held, ids).is_none()),
         Need::Fragment(request) => best(instances, request.at, |held| held.fits(request)),
         Need::Changes(span) => {
             best(instances, Version { index: span.after, ..span.at }, |held| held.covers(Space::Subject, &span.range))
         }
         Need::Exactly(serves) => exactly(instances, serves),
-        Need::NewestCheckpoint => {
-            services(instances).into_iter().max_by_key(|service| service.status.reply().checkpoint).ok_or(Refusal::NoData)
-        }
+        Need::NewestCheckpoint => services(instances)
+            .into_iter()
+            .max_by_key(|service| service.status.reply().checkpoint)
+            .ok_or(Refusal::NoData),
     }
 }
 

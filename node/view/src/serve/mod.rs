@@ -22,11 +22,12 @@ mod traversals;
 mod verdicts;
 mod windows;
 
-use beam_wire::internal::IncomingInternals;
 use crate::lifecycle::role::ViewRole;
 use crate::maintenance::erase::erase_all;
 use crate::refusal::Refusal;
 use beam_wire::database::Erasure;
+use beam_wire::internal::IncomingInternals;
+use beam_wire::message::Call;
 use beam_wire::message::database::{DatabaseKey, ViewDatabases};
 use beam_wire::message::fragment::ViewSample;
 use beam_wire::message::indexes::ViewAllIndexes;
@@ -41,7 +42,6 @@ use beam_wire::message::view::{
     ViewInstances, ViewLoad, ViewLookup, ViewMarks, ViewPlaces, ViewProblems, ViewRules, ViewSave, ViewStatus,
     ViewVerdict, ViewVerdicts, ViewVerify,
 };
-use beam_wire::message::Call;
 use beam_wire::quic::dispatch::{Answer, Unopened, replies, streams};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, DatabaseId, dispatch};

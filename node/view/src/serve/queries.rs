@@ -3,7 +3,6 @@
 //! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no thread, no call, and no room in the
 //! connection that all calls of its api node share.
 
-use beam_wire::internal::HandleInternals;
 use super::service::ViewService;
 use super::{crowding, inline};
 use crate::query::ViewData;
@@ -17,6 +16,7 @@ use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, in_database, request_text};
 use beam_shacl::Task;
 use beam_wire::env::{Control, Size};
+use beam_wire::internal::HandleInternals;
 use beam_wire::message::Call;
 use beam_wire::message::contain::Involvement;
 use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewSample};

@@ -15,7 +15,6 @@ use beam_wire::{CallError, Version};
 /// The size of a chunk of a checkpoint without its last piece.
 const CHUNK_BYTES: usize = 200 << 10;
 
-
 impl ViewService {
     /// Sends records as they were at a version, and keeps that version readable meanwhile.
     pub(super) async fn copy(self, mut call: Handle<ViewCopy>) -> Result<(), CallError> {
@@ -49,7 +48,8 @@ impl ViewService {
 
     /// Sends the newest verdict checkpoint.
     pub(super) async fn checkpoint(self, mut call: Handle<CheckpointRequest>) -> Result<(), CallError> {
-        let next_chunk = if call.request.options.is_packed { CheckpointPieces::packed_chunk } else { CheckpointPieces::chunk };
+        let next_chunk =
+            if call.request.options.is_packed { CheckpointPieces::packed_chunk } else { CheckpointPieces::chunk };
         let snapshot = self.store.snapshot();
         // Every backup begins with a checkpoint. That of an older program would lack all databases but `default`.
         if call.peer.hello.format < DATABASES_FORMAT && !snapshot.catalog().has_only_default() {

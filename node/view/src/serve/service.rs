@@ -1,6 +1,5 @@
 //! The service that answers the calls of a view, from when the view has data until that is closed.
 
-use beam_wire::internal::EnvInternals;
 use super::crowding::Crowding;
 use super::databases::{Memo, Memos};
 use super::image::Leases;
@@ -19,6 +18,7 @@ use beam_store::{HeldRanges, Store};
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
+use beam_wire::internal::EnvInternals;
 use beam_wire::{CallError, DatabaseId, Range, Space, TermId, Version};
 use std::sync::{Arc, RwLock};
 use tokio::sync::Semaphore;

@@ -1,14 +1,12 @@
 //! Verdicts of entries: whether their transactions were committed, and when they last wrote an access path.
 
-use beam_wire::message::request::LastWriteRequest;
 use super::service::ViewService;
 use crate::refusal::Refusal;
 use crate::verdicts::outcomes::Outcome;
 use beam_engine::Clears;
 use beam_wire::command::READS_MAX;
-use beam_wire::message::view::{
-    LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastWrite, ViewVerdict, ViewVerdicts,
-};
+use beam_wire::message::request::LastWriteRequest;
+use beam_wire::message::view::{LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastWrite, ViewVerdict, ViewVerdicts};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, LogIndex};
 use tokio::time::Instant;

@@ -1,12 +1,12 @@
 //! A simple model of a view, for comparison: each version is a set of facts, and a verdict is found by searching the
 //! whole log.
 
-use beam_wire::internal::AccessPathInternals;
 use super::bulk::Staged;
 use beam_wire::command::{
     AccessPath, Builder, Command, FORMAT, GRAPH_READS_FORMAT, Genesis, NewEpoch, Rejection, Release, Verdict,
 };
 use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::internal::AccessPathInternals;
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, Fact, LogIndex, Name, Origin, Range, Space, Term, TermId, TransactionId, Version};
 use bytes::Bytes;

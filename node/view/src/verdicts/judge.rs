@@ -8,8 +8,6 @@
 //! keep counting, and a transaction of the new epoch may have read, or got its id, before the epoch began. Only a recovery
 //! from views begins with a [blank state](super::checkpoint::write_blank).
 
-use beam_wire::internal::ReceiptInternals;
-use beam_wire::internal::AccessPathInternals;
 use super::databases::{Databases, Record};
 use super::judged::{CommittedBulk, JudgeError, Judged, UnknownFormat, WrittenFacts};
 use super::parts::{Completeness, Owner, StagedPart, StagedParts, StoredParts};
@@ -22,6 +20,8 @@ use beam_wire::command::{
 };
 use beam_wire::database::{Catalog, Envelope, bare};
 use beam_wire::fact::GraphPattern;
+use beam_wire::internal::AccessPathInternals;
+use beam_wire::internal::ReceiptInternals;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::Entry;
 use beam_wire::mutant::{Mutant, is_mutated};

@@ -1,10 +1,10 @@
 //! What judging an entry results in.
 
-use beam_wire::internal::AccessPathInternals;
 use super::parts::Owner;
 use super::write_history::Hashes;
 use beam_store::{ClearedGraphs, StorageError};
 use beam_wire::command::{AccessPath, BULK_FORMAT, FactRef, LIMITS_FORMAT, NewEpoch, Part, Verdict};
+use beam_wire::internal::AccessPathInternals;
 use beam_wire::{DatabaseId, Fact, LogIndex, Point, Term, TermId};
 use std::collections::BTreeSet;
 

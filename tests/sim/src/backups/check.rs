@@ -1,15 +1,15 @@
 //! What a continuous backup promises.
 
-use beam_client_core::internal::BackupCalls;
 use super::{run_drill, standby, take_over};
 use crate::check::Checker;
-use crate::check::log::{Logs, LogSlot};
+use crate::check::log::{LogSlot, Logs};
 use crate::operator::repair;
 use crate::site::Site;
 use anyhow::{Context, Result, ensure};
 use beam_backup::continuous::catalog::{Catalog, Goal};
 use beam_backup::continuous::testing::entries;
 use beam_backup::continuous::verify::verify;
+use beam_client_core::internal::BackupCalls;
 use beam_tests::backups::bucket;
 use beam_wire::{Epoch, LogIndex, Position, Version};
 use std::rc::Rc;

@@ -1,7 +1,6 @@
 //! Each database as a set of facts, and the rules of docs/applications/transactions.md in the simplest way. It shares only the encoding of
 //! commands and the hashes of access paths with the views.
 
-use beam_wire::internal::AccessPathInternals;
 use super::log::LogSlot;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::Fence;
@@ -11,6 +10,7 @@ use beam_wire::command::{
 };
 use beam_wire::database::{DatabaseId, DatabaseName, Envelope};
 use beam_wire::fact::GraphPattern;
+use beam_wire::internal::AccessPathInternals;
 use beam_wire::message::api::FactChange;
 use beam_wire::message::log::Entry;
 use beam_wire::settings::RESERVED;

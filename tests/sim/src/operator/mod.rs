@@ -10,11 +10,11 @@ pub mod operations;
 pub mod repair;
 pub mod topology;
 
-use beam_client_core::internal::StatusCalls;
-use beam_client_core::internal::BackupCalls;
 use crate::site::Site;
 use anyhow::{Result, bail};
 use beam_client::Client;
+use beam_client_core::internal::BackupCalls;
+use beam_client_core::internal::StatusCalls;
 use beam_control::expiry::Expiring;
 use beam_control::health::{Health, Reports, diagnose};
 use beam_control::repartition::Nodes;

@@ -1,15 +1,15 @@
 //! One of the clusters around the bucket: its disks and the processes of its nodes.
 
 use super::client::{self, RunningClient};
-use super::snapshot::Snapshot;
 use super::ownership::Standing;
+use super::snapshot::Snapshot;
 use super::writers::Writers;
 use super::{SharedBucket, spawn};
 use crate::chance::Chance;
 use crate::check::Checker;
 use anyhow::{Result, bail};
-use beam_backup::bucket::memory::Memory;
 use beam_backup::Source;
+use beam_backup::bucket::memory::Memory;
 use beam_certs::days;
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};

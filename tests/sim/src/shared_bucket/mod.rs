@@ -13,8 +13,8 @@ mod cluster;
 mod disasters;
 mod events;
 mod ledger;
-mod snapshot;
 mod ownership;
+mod snapshot;
 mod writers;
 
 use crate::chance::Chance;

@@ -1,6 +1,5 @@
 //! A machine: its disks, and a supervisor that restarts its node as systemd does.
 
-use beam_wire::internal::LiveTopologyInternals;
 use super::Site;
 use crate::check::{Checker, Seen};
 use crate::scenario::Settings;
@@ -9,6 +8,7 @@ use beam_disk::sim::{Loss, SimDisk};
 use beam_server::node::{Ending, Node, NodeOptions};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimHost;
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::topology::{LiveTopology, NotReloaded};
 use beam_wire::{Name, Role, topology};
 use std::cell::{Cell, RefCell};

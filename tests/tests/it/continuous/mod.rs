@@ -10,14 +10,14 @@ mod restore;
 mod standby;
 mod writer;
 
-use beam_client_core::internal::BackupCalls;
 use anyhow::{Context, Result, ensure};
+use beam_backup::Source;
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Catalog;
 use beam_backup::continuous::drill::{Drilled, drill, report};
 use beam_backup::continuous::writer::{Updated, WriterOptions, update};
-use beam_backup::Source;
 use beam_client::{BackupStatus, Client, Position, Version};
+use beam_client_core::internal::BackupCalls;
 use beam_control::health::{Health, Reports, diagnose};
 use beam_remote::view::RemoteViews;
 use beam_server::local::checks;

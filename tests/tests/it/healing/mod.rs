@@ -7,9 +7,9 @@ mod spares;
 mod voters;
 mod witnesses;
 
-use beam_client_core::internal::StatusCalls;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
+use beam_client_core::internal::StatusCalls;
 use beam_control::health::{Health, Reports, diagnose};
 use beam_remote::log::RemoteLog;
 use beam_server::local::checks;

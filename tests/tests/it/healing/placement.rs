@@ -1,8 +1,8 @@
 //! Without a preferred datacenter, the leader goes where it serves best.
 
-use beam_client_core::internal::StatusCalls;
 use super::{PATIENCE, Site};
 use anyhow::Result;
+use beam_client_core::internal::StatusCalls;
 use beam_server::local::checks::leader_datacenter;
 use beam_testbed::{TopologyBuilder, name};
 use beam_tests::{seconds, with_large_stack};

@@ -1,10 +1,10 @@
 //! Stories of nodes that respond while their disks, links or processes are sick, and the cures of those.
 
-use beam_client_core::internal::StatusCalls;
 use super::site::{PATIENCE, Setup, Site, smallest, text};
 use super::stories::LOG;
 use crate::verify::forge;
 use anyhow::{Context, Result, bail, ensure};
+use beam_client_core::internal::StatusCalls;
 use beam_control::health::{Health, Severity};
 use beam_control::verify::verify;
 use beam_disk::Disk;

@@ -1,10 +1,10 @@
 //! A small cluster that is healthy, and an administrator's view of it.
 
-use beam_client_core::internal::StatusCalls;
-use beam_client_core::internal::BackupCalls;
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_client::Client;
+use beam_client_core::internal::BackupCalls;
+use beam_client_core::internal::StatusCalls;
 use beam_control::expiry::Expiring;
 use beam_control::health::{Finding, Health, Reports, diagnose};
 use beam_disk::sim::Loss;

@@ -1,6 +1,5 @@
 //! The log role alone on simulated hosts, for tests that set its options and look into it. Disks survive restarts.
 
-use beam_wire::internal::IncomingInternals;
 use beam_certs::{Authority, Credentials, days};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_log::storage::rejoin_marker;
@@ -11,6 +10,7 @@ use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::identity::ClientRole;
+use beam_wire::internal::IncomingInternals;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::log::{Entries, Entry, LogInfoReply};
 use beam_wire::message::support::Support;

@@ -1,9 +1,9 @@
 //! Inserts are refused before a disk or a quota is full, and all that makes room goes on.
 
-use beam_client_core::internal::StatusCalls;
 use super::{Site, TEXT_BYTES, fact, graph, insert, refusal, run};
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, Position, Term};
+use beam_client_core::internal::StatusCalls;
 use beam_testbed::eventually;
 use beam_tests::{noise, seconds};
 use beam_wire::Role;

@@ -15,12 +15,12 @@ mod release;
 mod size;
 mod stamp;
 
-pub use builder::BuilderInternals;
-pub use body::BulkInternals;
 pub use access::AccessPathInternals;
 pub use access::{AccessPath, GRAPH_READS_FORMAT};
+pub use body::BulkInternals;
 pub use body::CommandError;
 pub use builder::Builder;
+pub use builder::BuilderInternals;
 pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece, pieces_max};
 pub use release::{RELEASE_FORMAT, Release};
 pub use size::{FACT_BYTES_MAX, SHORT_FACT_BYTES_MAX, TooLarge};

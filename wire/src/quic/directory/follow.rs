@@ -1,10 +1,10 @@
 //! Keeps a directory in step with a topology that changes.
 
-use crate::internal::PeersInternals;
 use super::{Background, Directory, DirectoryState, NodeAddress, Service, resolve};
 use crate::env::{Env, Task};
 use crate::identity::Role;
 use crate::ids::Name;
+use crate::internal::PeersInternals;
 use crate::quic::Peers;
 use crate::topology::{LiveTopology, Topology, TopologyDns, service_name};
 use futures::future::{join_all, select_ok};

@@ -15,7 +15,13 @@ use std::time::Duration;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Resolves a name whenever its TTL expires, or its answer is in doubt.
-pub(super) async fn refresh(env: Env, known: Arc<DirectoryState>, role: Role, datacenter: Name, options: DirectoryOptions) {
+pub(super) async fn refresh(
+    env: Env,
+    known: Arc<DirectoryState>,
+    role: Role,
+    datacenter: Name,
+    options: DirectoryOptions,
+) {
     let name = service_name(role, &datacenter, &known.zone);
     let mut retry = options.retry;
     let mut logged = None;

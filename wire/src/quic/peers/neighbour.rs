@@ -5,10 +5,10 @@
 //!
 //! A call begins on the thread of its caller, and gets a task only if it has to wait, or if its caller [may hedge it](Peer::for_hedged_calls).
 
-use crate::internal::PeerInternals;
-use crate::internal::TasksInternals;
 use super::{Inner, Peers};
 use crate::env::Env;
+use crate::internal::PeerInternals;
+use crate::internal::TasksInternals;
 use crate::quic::frame::{FrameReader, FrameWriter};
 use crate::quic::peer::Peer;
 use crate::quic::serve::dispatch;

@@ -133,7 +133,8 @@ mod tests {
     fn forged_addresses_take_few_places() {
         let places = Arc::new(Places::default());
         assert_eq!(take_all(&places, "192.0.2.1", false).len(), UNVALIDATED_EACH);
-        let forged: Vec<HandshakeSlot> = (0..255).filter_map(|i| take(&places, &format!("198.51.100.{i}"), false)).collect();
+        let forged: Vec<HandshakeSlot> =
+            (0..255).filter_map(|i| take(&places, &format!("198.51.100.{i}"), false)).collect();
         assert_eq!(forged.len(), UNVALIDATED_MAX);
         assert!(take(&places, "203.0.113.1", false).is_none());
         assert!(take(&places, "203.0.113.1", true).is_some());

@@ -57,7 +57,8 @@ fn an_epoch_has_only_what_it_has_kept_of_earlier_ones() {
 
 /// Adds a chunk of epoch 1, with its claim, its entries and the marks around them.
 fn add(catalog: &mut Catalog, claim: u64, [first, last]: [u64; 2], [before, after]: [u64; 2]) -> ChunkName {
-    let link = Some(Link { earliest: Timestamp(0), claim, keys: 0, before: EntryHash(before), after: EntryHash(after) });
+    let link =
+        Some(Link { earliest: Timestamp(0), claim, keys: 0, before: EntryHash(before), after: EntryHash(after) });
     let chunk = ChunkName { epoch: Epoch(1), last: LogIndex(last), first: LogIndex(first), time: None, id: 0, link };
     catalog.chunks.insert(chunk, 1);
     chunk

@@ -1,8 +1,8 @@
 //! What each method of [`Database`] sends to a gateway.
 
-use crate::client::request::OnCommit;
 use super::patches::Patches;
 use super::{Gateway, changes, json, load, plan, results, statements};
+use crate::client::request::OnCommit;
 use crate::client::{At, Database, Feed, Results, Sparql, Updated};
 use crate::output::changes::ChangeOutput;
 use anyhow::Result;

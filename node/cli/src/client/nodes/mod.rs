@@ -2,8 +2,8 @@
 
 mod changes;
 
-use crate::client::request::OnCommit;
 use super::{At, Database, Feed, Notice, Results, Sparql, Updated};
+use crate::client::request::OnCommit;
 use crate::options::database::DatabaseConnection;
 use crate::options::sparql::{explain, known_prefixes, prefixes_of};
 use crate::output::changes::ChangeOutput;

@@ -4,7 +4,6 @@ use beam_client_core::internal::CatalogCalls;
 mod backup;
 mod copy;
 
-
 use crate::client::connection::Connection;
 use crate::options::consent::{Consent, print_plan};
 use crate::options::report::Report;

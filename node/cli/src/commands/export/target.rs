@@ -74,7 +74,9 @@ impl ExportOutput {
                 let output = path.map_or_else(|| Ok(Output::stdout()), Output::create)?;
                 Ok(ExportOutput::Rdf(Some(Quads::new(format, one_graph, output).into())))
             }
-            Format::Parquet => ParquetDirectory::create(path.ok_or(io::ErrorKind::NotADirectory)?).map(ExportOutput::Parquet),
+            Format::Parquet => {
+                ParquetDirectory::create(path.ok_or(io::ErrorKind::NotADirectory)?).map(ExportOutput::Parquet)
+            }
         }
     }
 

@@ -1,9 +1,9 @@
 //! Which version of Beam each node runs, for `beam status`.
 
-use beam_wire::internal::DirectoryInternals;
 use beam_control::expiry::CONNECT_TIMEOUT;
 use beam_wire::Name;
 use beam_wire::env::Env;
+use beam_wire::internal::DirectoryInternals;
 use beam_wire::quic::{Directory, Lane, Peers};
 use futures::future::join_all;
 use serde_json::{Value, json};

@@ -5,13 +5,13 @@
 pub mod all_graphs;
 mod cache;
 mod emptied;
-mod template_graphs;
 mod source_text;
+mod template_graphs;
 
 pub use emptied::Emptied;
 use oxrdf::Variable;
-use std::collections::BTreeMap;
 pub use source_text::{Request, SourceText, decode};
+use std::collections::BTreeMap;
 
 use super::bindings::Substitution;
 use super::rewrite::{Rewriter, expand_labels, expand_labels_of_update, resolve_dataset};

@@ -11,7 +11,7 @@ use crate::context::Cx;
 use crate::limits::tuning::FANOUT_MIN;
 use crate::plan::access::is_by_object_only;
 use crate::plan::expression::Expression;
-use crate::plan::{Action, Join, Mode, JoinCursor, JoinStep, Triple};
+use crate::plan::{Action, Join, JoinCursor, JoinStep, Mode, Triple};
 use crate::rows::batch::{Var, WEIGHT};
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;

@@ -4,7 +4,7 @@ use super::arms::Builder;
 use super::sparql::STEPS_MAX;
 use super::star::{SemiJoin, Star};
 use crate::Result;
-use crate::plan::{Consumer, Partial, JoinCursor, Sort, Triple};
+use crate::plan::{Consumer, JoinCursor, Partial, Sort, Triple};
 use crate::rows::batch::WEIGHT;
 use crate::rows::bits::Bits;
 

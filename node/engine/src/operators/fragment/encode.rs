@@ -1,6 +1,5 @@
 //! Rows between nodes. Ids mean nothing to another node, so each cell is a position in a list of term ids.
 
-use beam_wire::internal::SizesInternals;
 use crate::Result;
 use crate::context::Cx;
 use crate::rows::batch::{Batch, KEY, Var, WEIGHT};
@@ -8,6 +7,7 @@ use crate::rows::bits::Bits;
 use crate::rows::ids::{Id, UNBOUND};
 use crate::rows::keys::{Inserted, KeySet};
 use beam_wire::env::Size;
+use beam_wire::internal::SizesInternals;
 use beam_wire::message::query::PieceRows;
 use beam_wire::{CallError, Code, TermId};
 

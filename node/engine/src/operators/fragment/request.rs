@@ -3,7 +3,6 @@
 //! The keys of the batch go with it, as in a bind join. The api node holds the batch as a hash table, and the rows of one
 //! [id range](super::ranges). A range that OFFSET skips as a whole is only counted.
 
-use beam_wire::internal::SizesInternals;
 use super::encode::decode;
 use super::ranges::{ALL_ID_PREFIXES, REPLIES_MAX, Ranges, Spread};
 use super::star::{SUBJECT, SemiJoin, Star, mentioned_by, pays_scan_by_object};
@@ -27,6 +26,7 @@ use crate::rows::slot::Slot;
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use beam_wire::env::Size;
 use beam_wire::graphs::Graphs;
+use beam_wire::internal::SizesInternals;
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::Piece;
 use beam_wire::message::request::{FragmentReply, PartialOptions};

@@ -171,7 +171,7 @@ impl Size {
 mod tests {
     use crate::data::site::Site;
     use crate::operators::fragment::Star;
-    use crate::plan::{Node, JoinCursor};
+    use crate::plan::{JoinCursor, Node};
     use crate::rows::bits::Bits;
     use crate::testing::{Memory, parse_query, run, with_plan};
 

@@ -12,7 +12,7 @@ use crate::Result;
 use crate::context::Cx;
 use crate::limits::lock;
 use crate::limits::tuning::{LOCAL_KEY, SKIPPED_PER_FACT};
-use crate::plan::{Action, Consumer, Join, Partial, JoinCursor, Sort, JoinStep, Triple};
+use crate::plan::{Action, Consumer, Join, JoinCursor, JoinStep, Partial, Sort, Triple};
 use crate::rows::batch::{Batch, Var};
 use crate::rows::bits::Bits;
 use crate::rows::slot::Slot;

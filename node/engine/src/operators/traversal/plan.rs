@@ -3,7 +3,7 @@
 use super::TRANSITIONS_MAX;
 use crate::Result;
 use crate::context::Cx;
-use crate::plan::{Action, Join, Path, JoinStep, Triple};
+use crate::plan::{Action, Join, JoinStep, Path, Triple};
 use crate::rows::batch::Batch;
 use crate::rows::bits::Bits;
 use crate::rows::ids::Id;

@@ -1,6 +1,5 @@
 //! Queries and updates, with the parameters and the meaning that the protocol gives them.
 
-use beam_client_core::internal::StatementInternals;
 use super::path::repository_url;
 use crate::http::body::{self, Incoming, Response};
 use crate::http::problem::{Malformed, Problem};
@@ -9,6 +8,7 @@ use crate::pipeline::key::fingerprint;
 use crate::protocols::{sparql, tags};
 use crate::share::Permit;
 use beam_client::{DEFAULT_GRAPH, Statement};
+use beam_client_core::internal::StatementInternals;
 use beam_engine::Request;
 use beam_wire::message::request::TemplateGraphs;
 use hyper::header::CONTENT_TYPE;
@@ -105,10 +105,12 @@ pub async fn statement(exchange: &Exchange<'_>, request: Request, text: &str) ->
     statement.deletes_from_all_graphs = exchange.parameters.switch("delete-from-all-graphs")?.unwrap_or(true);
 
     let mut insert = exchange.parameters.one("insert-graph-uri")?.filter(|iri| !iri.is_empty()).map(str::to_owned);
-    let mut delete: Vec<String> = exchange.parameters.all("remove-graph-uri").filter(|iri| !iri.is_empty()).map(str::to_owned).collect();
+    let mut delete: Vec<String> =
+        exchange.parameters.all("remove-graph-uri").filter(|iri| !iri.is_empty()).map(str::to_owned).collect();
 
     let default_graphs = statement.scope.dataset.iter_mut().flat_map(|dataset| &mut dataset.default);
-    for iri in default_graphs.chain(&mut insert).chain(&mut delete).filter(|iri| NULL_CONTEXTS.contains(&iri.as_str())) {
+    for iri in default_graphs.chain(&mut insert).chain(&mut delete).filter(|iri| NULL_CONTEXTS.contains(&iri.as_str()))
+    {
         DEFAULT_GRAPH.clone_into(iri);
     }
     statement.set_template_graphs(TemplateGraphs { insert, delete });

@@ -4,7 +4,6 @@
 //! only lets a gateway tell the creator of an ended transaction from others: Java's client fails unless its rollback succeeds
 //! after an error has ended the transaction.
 
-use beam_client_core::internal::OpenTransactionInternals;
 use super::facts::{self, Labels};
 use super::operation;
 use super::path::repository_url;
@@ -23,6 +22,7 @@ use crate::protocols::{sparql, tags};
 use crate::rights::Right;
 use crate::routes::{Address, Effect};
 use beam_client::{Client, ClientError, Edit, Graphs, Isolation, OpenTransaction, TransactionKey};
+use beam_client_core::internal::OpenTransactionInternals;
 use beam_engine::Request;
 use beam_wire::message::open::Opened;
 use beam_wire::{Code, DatabaseName, Position, Term, TransactionId};

@@ -3,13 +3,13 @@
 //! A part that declares nothing leaves the context as it is, so the next one need not wait for it. Results count only up to the first
 //! part that fails. That one is parsed again in the usual way, so errors do not depend on threads.
 
-use beam_wire::internal::EnvInternals;
 use super::{Aside, Part, Surroundings, Turtle};
 use crate::read::budget::{Budget, Facts};
 use crate::read::statements::{Graph, Statements};
 use crate::read::text::LineAndColumn;
 use crate::read::{Found, Quad};
 use beam_wire::env::Size;
+use beam_wire::internal::EnvInternals;
 use std::sync::{Mutex, PoisonError};
 
 /// With several parts for each thread, all threads end at about the same time.
@@ -48,8 +48,12 @@ impl Turtle {
         let work = || {
             while let Some(Job { start, part, graph, budget, quads }) = next() {
                 let surroundings = Surroundings::of(context, graph.as_ref(), has_graphs, budget);
-                let parsed =
-                    surroundings.parse(&text[*start..][..part.bytes], LineAndColumn::START, part, &mut Aside::default());
+                let parsed = surroundings.parse(
+                    &text[*start..][..part.bytes],
+                    LineAndColumn::START,
+                    part,
+                    &mut Aside::default(),
+                );
                 *quads = parsed.ok().map(Facts::into_quads);
             }
         };

@@ -1,18 +1,18 @@
 //! The part of the first log node in a restore.
 
-use beam_wire::internal::LiveTopologyInternals;
 use super::{RestoreKind, RestoreRequest, RestoreStep, patiently};
 use crate::node::start::Start;
 use crate::node::{begin_body, log_options};
 use anyhow::Result;
 use beam_backup::bucket::Bucket;
 use beam_backup::continuous::ContinuousError;
-use beam_backup::restore::{Backup, Plan, NewLog};
+use beam_backup::restore::{Backup, NewLog, Plan};
 use beam_disk::Disk;
 use beam_log::recovery::restore::Stage;
 use beam_log::storage::error::StoreError;
 use beam_log::types::LogNode;
 use beam_remote::view;
+use beam_wire::internal::LiveTopologyInternals;
 use beam_wire::message::log::{Apply, Change};
 use beam_wire::{Name, Role, Version};
 use futures::future::join_all;

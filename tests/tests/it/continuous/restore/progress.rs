@@ -1,11 +1,11 @@
 //! The status and the metrics show a restore that is under way.
 
-use beam_client_core::internal::BackupCalls;
 use crate::continuous::{Site, single, small, story};
 use anyhow::{Result, bail, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys, Objects, Page, RequestError, Sent};
 use beam_backup::continuous::catalog::Goal;
+use beam_client_core::internal::BackupCalls;
 use beam_control::health::{Cause, Finding, Health, Reports, Restoring, Severity, diagnose};
 use beam_control::telemetry::metrics::of_cluster;
 use beam_control::telemetry::prometheus::Exposition;
